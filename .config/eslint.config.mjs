@@ -163,7 +163,7 @@ export default tseslint.config(
                 "./x509",
                 "./common/advice.ts",
                 "./common/columns.ts",
-                "./common/etcd-version.ts",
+                "./common/version-probe.ts",
                 "./common/errors.ts",
                 "./common/heartbeat.ts",
                 "./common/lazy-require.ts",

@@ -20,7 +20,7 @@ members:
 
     # Address for other members and clients. Required for the target `ssh`: an IP address or a DNS name. On AWS, it
     # must be an IPv4 address in a subnet.
-    # Default: on AWS, the subnet's 11th address (`.10` in a /24), and then the following ones
+    # Default: on AWS, the subnet's 11th address (the 5th in a /27 or /28), and then the following ones
     address: 10.50.1.21
 
     # For the target `ssh`: IP address or DNS name for clients, if they use a different network.

@@ -13,6 +13,9 @@ members:
   - name: etcd-c
     address: 10.10.3.21
 
+etcd:
+  release: 3.6.17
+
 aws:
   region: eu-central-1
   network:

@@ -7,6 +7,7 @@ name: nat-download
 target: aws
 
 etcd:
+  release: 3.6.17
   source: download
 
 aws:

@@ -9,5 +9,7 @@ members:
   - { name: etcd01, address: 192.168.186.141 }
   - { name: etcd02, address: 192.168.186.142 }
   - { name: etcd03, address: 192.168.186.143 }
-etcd: { metricsPort: 2381 } # serves /metrics and /health over plain HTTP, without authentication
+etcd:
+  release: 3.6.17
+  metricsPort: 2381 # serves /metrics and /health over plain HTTP, without authentication
 ssh: { user: admin }

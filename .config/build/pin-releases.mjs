@@ -1,28 +1,31 @@
 /**
- * Pins new patch releases: npm run pin-releases [-- BASE_URL [FILE]]
+ * Pins new etcd releases: npm run pin-releases [-- BASE_URL [CHECKOUT]]
  *
- * Looks for releases of each minor version in lib/cluster/etcd-releases.json that are missing there, and adds the
- * checksums from their SHA256SUMS. Review the difference before you commit it: members on AWS install what these
- * checksums allow.
+ * Looks for missing releases of each minor version under `lines` in lib/cluster/etcd-releases.json, and adds the
+ * checksums from their SHA256SUMS. Then raises `etcd.release` in our definitions, within its minor version. Review the
+ * difference before you commit it: members on AWS install what these checksums allow.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const [
   baseUrl = "https://github.com/etcd-io/etcd/releases/download",
-  file = fileURLToPath(new URL("../../lib/cluster/etcd-releases.json", import.meta.url)),
+  root = fileURLToPath(new URL("../..", import.meta.url)),
 ] = process.argv.slice(2);
 
 /** Some patch versions were never released, so the search continues after a missing one. */
 const MISSING_IN_A_ROW = 3;
 
+const file = join(root, "lib/cluster/etcd-releases.json");
 const table = JSON.parse(readFileSync(file, "utf8"));
 const known = Object.keys(table.releases).map((release) => release.split(".").map(Number));
 const added = {};
-for (const line of new Set(known.map(([major, minor]) => `${major}.${minor}`))) {
+for (const line of Object.keys(table.lines)) {
   const patches = known.filter(([major, minor]) => `${major}.${minor}` === line).map(([, , patch]) => patch);
   const newest = Math.max(...patches);
-  for (let patch = Math.min(...patches), missing = 0; missing < MISSING_IN_A_ROW; patch += 1) {
+  const oldest = patches.length === 0 ? 0 : Math.min(...patches);
+  for (let patch = oldest, missing = 0; missing < MISSING_IN_A_ROW; patch += 1) {
     if (patches.includes(patch)) continue;
     const release = `${line}.${patch}`;
     const checksums = await publishedChecksums(release);
@@ -32,6 +35,13 @@ for (const line of new Set(known.map(([major, minor]) => `${major}.${minor}`))) 
 }
 
 const releases = Object.entries({ ...table.releases, ...added }).sort(([a], [b]) => compare(b, a));
+const newestOf = (line) => releases.find(([release]) => release.startsWith(`${line}.`))?.[0];
+const unreleased = Object.keys(table.lines).filter((line) => newestOf(line) === undefined);
+if (unreleased.length > 0) {
+  console.error(`error: no release of etcd ${unreleased.join(" or ")} found at ${baseUrl}`);
+  process.exit(1);
+}
+
 writeFileSync(
   file,
   `${JSON.stringify({ ...table, releases: Object.fromEntries(releases) }, undefined, 2)}\n`,
@@ -39,7 +49,24 @@ writeFileSync(
 const names = Object.keys(added);
 console.log(names.length === 0 ? "no new releases" : `pinned etcd ${names.join(", ")}`);
 
-/** @returns undefined if the release does not exist */
+const examples = readdirSync(join(root, "examples"), { recursive: true })
+  // The release in cluster-full.yaml must match the checksums in that file.
+  .filter((name) => name.endsWith(".yaml") && name !== "cluster-full.yaml")
+  .map((name) => join("examples", name));
+for (const definition of ["cluster.yaml", ...examples]) raiseRelease(definition);
+
+/** Sets `etcd.release`, if the definition has it, to the newest pinned patch of its minor version. */
+function raiseRelease(definition) {
+  const text = readFileSync(join(root, definition), "utf8");
+  const [, release, line] = /^ {2}release: ((\d+\.\d+)\.\d+)/m.exec(text) ?? [];
+  const newest = newestOf(line);
+  if (newest === undefined || compare(newest, release) <= 0) return;
+
+  writeFileSync(join(root, definition), text.replace(`  release: ${release}`, `  release: ${newest}`));
+  console.log(`${definition}: etcd.release ${release} → ${newest}`);
+}
+
+/** Downloads the checksums of a release, by architecture; undefined if the release does not exist. */
 async function publishedChecksums(release) {
   const url = `${baseUrl}/v${release}/SHA256SUMS`;
   const response = await get(url);

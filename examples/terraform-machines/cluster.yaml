@@ -1,6 +1,8 @@
 # yaml-language-server: $schema=../../lib/cluster/cluster.schema.json
 name: prod
 target: ssh
+etcd:
+  release: 3.6.17
 ssh:
   user: admin
   # Create this file with: terraform output -json > outputs.json

@@ -9,7 +9,7 @@ import { temporaryFile, type Workspace } from "./snapshot-file";
 import type { SourceMember } from "./take";
 
 interface User {
-  /** Empty without a password. */
+  /** Hash of the user's password; empty without a password. */
   readonly passwordHash: string;
   readonly roles: readonly string[];
 }
@@ -21,7 +21,7 @@ export interface Authentication {
   readonly roles: ReadonlyMap<string, string>;
 }
 
-/** Who runs the restore. */
+/** The etcd identity with which the restore runs. */
 export interface Operator {
   /** The user of the password or the certificate; undefined if there is neither. */
   readonly name: string | undefined;
@@ -30,7 +30,10 @@ export interface Operator {
   readonly grantRoot: (users: readonly string[]) => readonly string[];
 }
 
-/** The buckets are in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/schema/bucket.go. */
+/**
+ * Reads the users, the roles, and whether authentication is on from a database file. The buckets are in
+ * https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/schema/bucket.go.
+ */
 export async function readAuthentication(file: string): Promise<Authentication> {
   const read = async <T>(bucket: string, decode: (value: Buffer) => T): Promise<Map<string, T>> =>
     new Map(
@@ -46,7 +49,10 @@ export async function readAuthentication(file: string): Promise<Authentication> 
   };
 }
 
-/** `User` in https://github.com/etcd-io/etcd/blob/release-3.6/api/authpb/auth.proto. All its fields have a length. */
+/**
+ * Decodes the message `User` of https://github.com/etcd-io/etcd/blob/release-3.6/api/authpb/auth.proto. All its fields
+ * are length-delimited.
+ */
 function decodeUser(value: Buffer): User {
   const fields: (readonly [number, string])[] = [];
   for (const reader = Reader.create(value); reader.pos < reader.len;) {
@@ -57,7 +63,8 @@ function decodeUser(value: Buffer): User {
 }
 
 /**
- * Only a snapshot has the password hashes, and works without a quorum.
+ * Reads the users and roles of a running member. It uses a snapshot, because nothing else has the password hashes or
+ * works without a quorum.
  *
  * @returns undefined if the member's database is damaged
  * @throws {EndpointProblem}
@@ -80,7 +87,7 @@ export async function presentAuthentication(
   }
 }
 
-export const OPEN = "every client that can connect can read and write all keys";
+export const OPEN_ACCESS_WARNING = "every client that can connect can read and write all keys";
 
 export const isRootIn = (state: Authentication | undefined, name: string): boolean =>
   state?.users.get(name)?.roles.includes(ROOT) === true;
@@ -88,6 +95,8 @@ export const isRootIn = (state: Authentication | undefined, name: string): boole
 export const listOf = (names: readonly string[]): string => joinAnd(names.toSorted().map(quoteForShell));
 
 /**
+ * Returns lines that describe how a restore changes authentication, users and roles.
+ *
  * @param present undefined if it is unknown
  * @param managed users that the restore creates if they are missing
  */
@@ -97,7 +106,7 @@ export function describeChanges(
   managed: readonly string[],
 ): string[] {
   const users = [...new Set([...restored.users.keys(), ...managed])];
-  const state = restored.isEnabled ? "on" : `off: ${OPEN}`;
+  const state = restored.isEnabled ? "on" : `off: ${OPEN_ACCESS_WARNING}`;
   if (present === undefined) {
     const lines = [`authentication will be ${state}`];
     if (users.length > 0) lines.push(`the users will be ${listOf(users)}`);
@@ -128,7 +137,7 @@ export function describeChanges(
   return lines;
 }
 
-/** @returns a warning with the way in; undefined if the operator keeps the role root */
+/** Returns a warning if the restore may lock the operator out, with the ways to regain access. */
 export function describeLockout(
   present: Authentication | undefined,
   restored: Authentication,

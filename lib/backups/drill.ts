@@ -19,7 +19,10 @@ import {
   type Workspace,
 } from "./snapshot-file";
 
-/** etcd wants `host:port` even for a Unix socket, and uses it as a file name in its working directory. */
+/**
+ * Names of the temporary etcd's Unix sockets. etcd requires `host:port` even for these, and uses it as a file name in
+ * its working directory.
+ */
 const SOCKETS = { client: "localhost:1", peer: "localhost:2", metrics: "localhost:3" };
 const MEMBER = { name: "drill", peerUrl: `unix://${SOCKETS.peer}` };
 const MEMBER_FLAGS = restoreFlags(MEMBER, [MEMBER], { token: "drill", bumpRevision: 0 });
@@ -33,7 +36,7 @@ const SERVER_FLAGS = [
   "--election-timeout=50000",
   "--log-level=error",
 ];
-/** The limit of macOS. Linux allows 4 bytes more. */
+/** Maximum length of a socket path on macOS. Linux allows 4 bytes more. */
 const MAX_SOCKET_PATH_BYTES = 103;
 const POLL_MS = 50;
 
@@ -64,7 +67,8 @@ export async function drill(
 
   const value = (name: string): number =>
     Number(new RegExp(`^etcd_debugging_mvcc_${name} (.*)`, "m").exec(metrics)?.[1]);
-  const [revision, keys] = [value("current_revision"), value("keys_total")];
+  const revision = value("current_revision");
+  const keys = value("keys_total");
   // etcdutl reports the last change in the file. A new cluster has none, and a compaction may have removed it.
   const expected = Math.max(snapshot.revision, 1, value("compact_revision"));
   // Before 3.6, etcdutl also counts old revisions and internal entries.

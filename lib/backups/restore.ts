@@ -1,3 +1,17 @@
+/**
+ * Replaces the data of all members with a backup. A record outside of etcd ({@link Restore}) holds the phase.
+ *
+ * 1. Review: test the backup in a temporary etcd, choose a higher revision, and ask for confirmation.
+ * 2. `prepare`: create the new data directories, and save a live snapshot as the undo. The members still serve.
+ * 3. `stop`: record `stopping`, stop all members, and record `switching`.
+ * 4. `finish`: move the old data aside, start the members with the new data, and record `done` when they serve it.
+ * 5. Back up the old data if it has writes that the undo lacks, and then the restored cluster. Without a live snapshot
+ *    from a member with a quorum, step 3 already backs up the old data.
+ *
+ * An interruption before `switching` leaves the old data in place: the same command begins again, and `up` cancels the
+ * restore. During `switching`, members may have either data: the same command continues at step 4, and `up` refuses to
+ * run until a restore has finished. After `done`, only the backups of step 5 can be missing.
+ */
 import { createHash, randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { basename } from "node:path";
@@ -5,9 +19,8 @@ import { timeLimitMs } from "../changes/time-limit";
 import { initialCluster, quorum } from "../cluster/cluster";
 import { compareReleases } from "../cluster/etcd-release";
 import { labelOf } from "../cluster/traits";
-import { addToRunContext, quotedCommand } from "../common/advice";
+import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
-import { reasonOf } from "../common/messages";
 import { printWarning } from "../common/print";
 import { backupName, isSameBackup, parseBackupName, type OldDatabase, type Restore } from "./backup";
 import { findMistake, mistakeError } from "./repeat";
@@ -20,9 +33,9 @@ import { backupTime, fetchSnapshot } from "./take";
 import {
   completeUndo,
   hasUnsaved,
-  laterWrites,
   newerThan,
   revisionOf,
+  saveBothStates,
   saveFinalState,
   saveRunningState,
   UNDO_IO,
@@ -35,7 +48,7 @@ import { offerWithoutUndo, UndoError } from "./undo-error";
 export interface RestoreRequest extends BackupQuery {
   /** Snapshots or members' databases on this machine. The one with the highest revision is restored. */
   readonly files?: readonly [string, ...string[]] | undefined;
-  /** Do not continue an unfinished restore, and do not refuse to repeat a finished one. */
+  /** Whether to begin anew, instead of continuing an unfinished restore or refusing to repeat a finished one. */
   readonly startOver?: boolean | undefined;
 }
 
@@ -50,7 +63,11 @@ const OLDEST_RELEASE = "3.5.10";
 const hasMixedData = (record: Restore | undefined): boolean =>
   record?.phase === "switching" || (record?.phase === "stopping" && record.replacesUnfinished === true);
 
-/** @throws {ExternalError} if some members may have the restored data, and others the old */
+/**
+ * Refuses to run a command while a restore is switching the members' data.
+ *
+ * @throws {ExternalError} if some members may have the restored data, and others the old
+ */
 export function refuseDuringRestore(record: Restore | undefined): void {
   if (record !== undefined && hasMixedData(record)) throw unfinishedRestoreError(record);
 }
@@ -115,7 +132,7 @@ export async function restore(
 }
 
 /** Does the checks of a restore, and prints what it would change. */
-export async function rehearse(
+export async function dryRunRestore(
   request: RestoreRequest,
   last: Restore | undefined,
   { io = IO, ...given }: RestoreContext & Partial<Context>,
@@ -182,8 +199,9 @@ async function openSource(
 }
 
 /**
- * Of equal revisions, the last file counts: granting a lease or changing a user does not raise the revision, and the
- * member that stopped last has seen the most. A damaged file is an error, because it may be the latest one.
+ * Unpacks the files, and returns the one with the highest revision. In a tie, the last file wins: granting a lease or
+ * changing a user does not raise the revision, and the member that stopped last has seen the most. A damaged file is an
+ * error, because it may be the latest one.
  */
 async function unpackLatest(
   [first, ...others]: readonly [string, ...string[]],
@@ -201,7 +219,7 @@ async function unpackLatest(
   return latest;
 }
 
-/** Does everything that is possible while the members still serve. */
+/** Prepares the new data directories and saves a live snapshot as the undo, while the members still serve. */
 async function prepare(
   { snapshot, facts, presentRevision }: Review,
   revision: number,
@@ -330,48 +348,7 @@ async function finish(record: Restore, { startOver }: RestoreRequest, context: C
   return result;
 }
 
-/** Backs up the replaced data and the restored data, while the cluster serves again. */
-async function saveBothStates(done: Restore, context: Context): Promise<Restore> {
-  const { machines, io, signal, onLine } = context;
-  const isRestored = `the data is restored, so do not restore again; run ${quotedCommand("backup take")}, then ${quotedCommand("verify")}`;
-  const adviceFor = (state: Restore): string => [...undoAdvice(state, context), isRestored].join("\n");
-  addToRunContext({ afterInterruption: adviceFor(done) });
-
-  let record = done;
-  try {
-    if (hasUnsaved(done) && context.withoutUndo !== true) {
-      // After a kill, this line is all that the user has.
-      laterWrites(done, context).forEach((line) => onLine(`saving the final state; ${line}`));
-      const saved = await saveFinalState(done, context);
-      record = saved.record;
-      addToRunContext({ afterInterruption: adviceFor(record) });
-      await machines.write(record);
-      if (saved.failure !== undefined) throw saved.failure as Error;
-    }
-  } catch (cause) {
-    signal.throwIfAborted();
-    // The advice of the cause may be to repeat the command, which can restore again.
-    const remedy = adviceFor(record);
-    throw new ExternalError(`cannot save the final state: ${reasonOf(cause)}`, { remedy, cause });
-  }
-  undoAdvice(record, context).forEach((line) => onLine(line));
-  addToRunContext({ afterInterruption: isRestored });
-
-  // Otherwise, the latest backup would have the data that was just replaced.
-  await context
-    .withClient(async (client) => {
-      const [member] = await io.sourceMembers(client);
-      await io.takeBackup(member, member.hasQuorum ? "regular" : "no-quorum", context);
-    })
-    .catch((error: unknown) =>
-      onLine(
-        `warning: cannot back up the restored cluster: ${reasonOf(error)}; run ${quotedCommand("backup take")}`,
-      ),
-    );
-  return record;
-}
-
-/** Adds the state of the cluster to the error of a step. */
+/** Runs a step. If it fails or is interrupted, adds `advice` on the cluster's state to the error's remedy. */
 async function withAdvice<T>(advice: string, { signal }: RestoreContext, step: () => Promise<T>): Promise<T> {
   try {
     return await step();

@@ -1,6 +1,6 @@
-/** What `restore` checks and prints before it asks. */
+/** What `restore` checks and prints before it asks for confirmation. */
 import { managedUsers } from "../changes/member-users";
-import { needsRoot } from "../changes/membership";
+import { rootRoleRemedy } from "../changes/membership";
 import type { TimeLimit } from "../changes/time-limit";
 import { EndpointProblem, isAboutUser } from "../client";
 import type { Cluster } from "../cluster/cluster";
@@ -29,11 +29,11 @@ export interface RestoreContext extends BackupContext, TimeLimit {
   readonly cluster: Cluster;
   readonly machines: RestoreMachines;
   readonly operator: () => Operator;
-  /** What the definition and `pki/` require of the users. @default - nothing */
+  /** Hooks that check and update the restored etcd users, as the definition and `pki/` require. @default - none */
   readonly users?: RestoredUsers;
-  /** Neither save the present data, nor complete the undo of an earlier restore. @default false */
+  /** Whether to skip saving the present data and completing the undo of an earlier restore. @default false */
   readonly withoutUndo?: boolean | undefined;
-  /** Throws unless the user agrees. */
+  /** Asks for confirmation, and throws unless the user agrees. */
   readonly confirm: () => Promise<void>;
 }
 
@@ -105,7 +105,10 @@ export async function review(
   return { snapshot, facts, presentRevision: member?.revision ?? 0 };
 }
 
-/** etcd's quota counts the free pages of the file, which a snapshot keeps. */
+/**
+ * Defragments a snapshot that fills at least half of the quota, and throws if it then does not fit the quota. etcd's
+ * quota counts the free pages of the file, which a snapshot keeps.
+ */
 async function fitIntoQuota(original: Snapshot, context: RestoreContext): Promise<Snapshot> {
   const { cluster, tools, onLine } = context;
   const { quotaBackendBytes = Infinity } = effectiveSettings(cluster.etcd.settings, tools.release);
@@ -124,7 +127,7 @@ async function fitIntoQuota(original: Snapshot, context: RestoreContext): Promis
   );
 }
 
-/** @returns undefined if no member responds */
+/** Returns the best source member with its users and roles; undefined if the members cannot be read. */
 async function readPresentState(
   { kind }: BackupFacts,
   last: Restore | undefined,
@@ -145,7 +148,7 @@ async function readPresentState(
 
     // The restore that is undone may have locked the user out. The stopped members still give their final state.
     if (error instanceof AccessDeniedError && kind !== "before-restore") {
-      let remedy = needsRoot();
+      let remedy = rootRoleRemedy();
       if (last?.undo !== undefined) {
         remedy += `\nto undo the last restore, which needs no user, run: ${commandFor("restore")} --from ${last.undo}`;
       }

@@ -5,7 +5,7 @@ import { quotedCommand } from "../common/advice";
 import type { StepProgress } from "../common/heartbeat";
 import { humanizeBytes } from "../common/messages";
 
-/** Smaller snapshots arrive within seconds, even through a tunnel. */
+/** Size from which a download is announced. Smaller snapshots arrive within seconds, even through a tunnel. */
 const ANNOUNCED_BYTES = 1_000_000;
 
 /** Saves the snapshot of one member, for as long as data arrives. After a failure, the file is incomplete. */
@@ -27,7 +27,8 @@ export function saveSnapshotOf(
       idleTimeoutMs,
     );
 
-    let [bytes, totalBytes] = [0, 0];
+    let bytes = 0;
+    let totalBytes = 0;
     const report = setInterval(() => {
       if (bytes > 0) onLine(`received ${humanizeBytes(bytes)} of ${humanizeBytes(totalBytes)}`);
     }, reportEveryMs);

@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import { compareData } from "../changes/corruption";
-import { needsRoot } from "../changes/membership";
+import { rootRoleRemedy } from "../changes/membership";
 import {
   isAboutUser,
   isOutOfReach,
@@ -60,7 +60,7 @@ export interface SourceMember {
   readonly hasQuorum: boolean;
   /** Whether an alarm names it, or the members differ and it does not belong to a majority. */
   readonly isSuspect?: boolean;
-  /** Equal for members with the same data; `undefined` if unknown. */
+  /** Hash of the member's data, equal for members with the same data; `undefined` if unknown. */
   readonly hash?: number | undefined;
 }
 
@@ -69,8 +69,8 @@ export class AccessDeniedError extends ExternalError {}
 export const PROBE_KEY = Buffer.from("health");
 
 /**
- * The members that respond, the best source first: it has the most recent data, and is not suspect unless all are.
- * Large databases are only compared with the alarm CORRUPT.
+ * Returns the members that respond, with the best source for a backup first: it has the most recent data, and is not
+ * suspect unless all are. Large databases are compared only while the alarm CORRUPT is active.
  *
  * @throws {EndpointProblem} if no member responds
  * @throws {AccessDeniedError}
@@ -99,7 +99,7 @@ export async function sourceMembers({ all }: ClusterClient): Promise<[SourceMemb
 
   const problems = answers.flatMap((answer) => (answer.ok ? [] : [answer.problem]));
   const denied = problems.find(({ kind }) => isAboutUser(kind));
-  if (denied !== undefined) throw new AccessDeniedError(denied.message, { remedy: needsRoot() });
+  if (denied !== undefined) throw new AccessDeniedError(denied.message, { remedy: rootRoleRemedy() });
   // The problem of a running member says more, e.g. whether a retry may help.
   throw (problems.find(({ kind }) => kind !== "refused" && !isOutOfReach(kind)) ?? problems[0]) as Error;
 }
@@ -127,14 +127,15 @@ async function describeMember(client: MemberClient): Promise<SourceMember> {
 
 export const backupTime = (date = new Date()): string => `${date.toISOString().slice(0, 19)}Z`;
 
-/** Saves, checks and stores a snapshot of a member. That of a suspect member is never a regular backup. */
+/** Saves, checks and stores a snapshot of a member. A suspect member's snapshot is never a regular backup. */
 export async function takeBackup(
   { client, name, release, isSuspect = false }: SourceMember,
   wantedKind: BackupKind,
   context: StoreContext,
 ): Promise<Backup> {
   const kind = isSuspect && wantedKind !== "before-restore" ? "suspect" : wantedKind;
-  const [file, time] = [temporaryFile(context), backupTime()];
+  const file = temporaryFile(context);
+  const time = backupTime();
   try {
     await saveSnapshotOf(client, file, context);
     const snapshot = await checkSnapshot(file, `the snapshot of ${name}`, context);
@@ -175,7 +176,11 @@ export async function backUpFirst(
 export const savedMessage = (backup: Backup, { location }: BackupStore): string =>
   `saved ${backupName(backup)} (${humanizeBytes(backup.sizeBytes)}) in ${location}`;
 
-/** @throws {DamagedSnapshotError} if the revision does not fit in a name, so that the backup would not be listed */
+/**
+ * Compresses a snapshot, and adds it to the store.
+ *
+ * @throws {DamagedSnapshotError} if the revision does not fit in a name, so that the backup would not be listed
+ */
 export async function storeSnapshot(
   snapshot: Snapshot,
   facts: Omit<BackupFacts, "revision" | "keys">,

@@ -1,9 +1,12 @@
-/** Saves the data that a restore replaces: a live snapshot first, and then the database of a stopped member. */
+/**
+ * Saves the undo, which is a backup of the data that a restore replaces: first a snapshot of a running member, and then
+ * the final state, which is the database of a stopped member.
+ */
 import { rmSync } from "node:fs";
 import { EndpointProblem, type ClusterClient } from "../client";
 import { minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
-import { commandFor } from "../common/advice";
-import { CdktfEtcdError } from "../common/errors";
+import { addToRunContext, commandFor, quotedCommand } from "../common/advice";
+import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
 import type { RestoreContext } from "./review";
@@ -17,14 +20,14 @@ import {
 import { backupTime, sourceMembers, storeSnapshot, takeBackup } from "./take";
 import { UndoError } from "./undo-error";
 
-/** A simulation replaces these with a model. */
+/** The functions through which the undo reaches files and etcd. A simulation replaces them with a model. */
 export const UNDO_IO = { temporaryFile, rmSync, checkSnapshot, storeSnapshot, sourceMembers, takeBackup };
 export type UndoContext = RestoreContext & { readonly io: typeof UNDO_IO };
 
 /** EIO, as Node, dd and gzip report it. A retry would not help, and a broken disk must not block the restore. */
 const READ_ERROR = /(i\/o|input\/output) error/i;
 
-/** With the default call timeout, the members get 15 s. */
+/** How often stalled members are asked. With the default call timeout, the members get 15 s. */
 const STALL_ATTEMPTS = 3;
 
 export interface RunningState extends Pick<Restore, "undo"> {
@@ -34,10 +37,10 @@ export interface RunningState extends Pick<Restore, "undo"> {
   readonly isCurrent?: boolean;
 }
 
-/** @returns -1 without an undo */
+/** Returns the revision in the name of an undo backup, or -1 without an undo. */
 export const revisionOf = (undo: Restore["undo"]): number => parseBackupName(undo ?? "")?.revision ?? -1;
 
-/** A database whose revision is unknown may be the newest one. */
+/** Returns a database's revision for sorting. An unknown revision ranks highest, because it may be the newest. */
 const rankOf = ({ revision = Number.MAX_SAFE_INTEGER }: OldDatabase): number => revision;
 
 /** The databases that may have writes which the undo lacks, newest first. */
@@ -49,7 +52,7 @@ export function newerThan({ undo, corrupt }: RunningState, databases: readonly O
 
 export const hasUnsaved = ({ unsaved = [] }: Restore): boolean => unsaved.length > 0;
 
-/** Marks a failure as one that `--without-undo` avoids. Bugs stay as they are. */
+/** Wraps a failure in an {@link UndoError}, which `--without-undo` avoids. Unexpected errors are returned unchanged. */
 export function undoError(cause: unknown): unknown {
   const error = explainFileError("cannot save the undo", cause);
   return error instanceof CdktfEtcdError
@@ -62,8 +65,8 @@ const isTimeout = (error: unknown): boolean =>
   error instanceof EndpointProblem && (error.kind === "timed-out" || error.kind === "no-quorum");
 
 /**
- * Asks the members again if none responds in time. The restore has just written the new data to all their disks, and
- * even the status of etcd 3.6 waits for a busy disk. A new run would write that data again.
+ * Calls `sourceMembers`, and retries if no member responds in time. The restore has just written the new data to all
+ * their disks, and even the status of etcd 3.6 waits for a busy disk. A new run would write that data again.
  */
 async function sourcesAfterStall(client: ClusterClient, { io, signal, onLine }: UndoContext) {
   for (let attempt = 1; ; attempt += 1) {
@@ -163,7 +166,51 @@ export async function saveFinalState(
   return { record: { ...record, undo, undoMayLackWrites: lacksWrites || record.undoMayLackWrites } };
 }
 
-/** Saves the final state that an interrupted restore has left. Lost disks may be the reason, so this only warns. */
+/** Backs up the replaced data and the restored data, while the cluster serves again. */
+export async function saveBothStates(done: Restore, context: UndoContext): Promise<Restore> {
+  const { machines, io, signal, onLine } = context;
+  const restoredAdvice = `the data is restored, so do not restore again; run ${quotedCommand("backup take")}, then ${quotedCommand("verify")}`;
+  const adviceFor = (state: Restore): string => [...undoAdvice(state, context), restoredAdvice].join("\n");
+  addToRunContext({ afterInterruption: adviceFor(done) });
+
+  let record = done;
+  try {
+    if (hasUnsaved(done) && context.withoutUndo !== true) {
+      // After a kill, this line is all that the user has.
+      laterWritesAdvice(done, context).forEach((line) => onLine(`saving the final state; ${line}`));
+      const saved = await saveFinalState(done, context);
+      record = saved.record;
+      addToRunContext({ afterInterruption: adviceFor(record) });
+      await machines.write(record);
+      if (saved.failure !== undefined) throw saved.failure as Error;
+    }
+  } catch (cause) {
+    signal.throwIfAborted();
+    // The advice of the cause may be to repeat the command, which can restore again.
+    const remedy = adviceFor(record);
+    throw new ExternalError(`cannot save the final state: ${reasonOf(cause)}`, { remedy, cause });
+  }
+  undoAdvice(record, context).forEach((line) => onLine(line));
+  addToRunContext({ afterInterruption: restoredAdvice });
+
+  // Otherwise, the latest backup would have the data that was just replaced.
+  await context
+    .withClient(async (client) => {
+      const [member] = await io.sourceMembers(client);
+      await io.takeBackup(member, member.hasQuorum ? "regular" : "no-quorum", context);
+    })
+    .catch((error: unknown) =>
+      onLine(
+        `warning: cannot back up the restored cluster: ${reasonOf(error)}; run ${quotedCommand("backup take")}`,
+      ),
+    );
+  return record;
+}
+
+/**
+ * Saves the final state of the old data if the last restore did not. A failure is only a warning, because lost disks
+ * may be the reason for the new restore.
+ */
 export async function completeUndo(last: Restore, context: UndoContext): Promise<Restore> {
   if (!hasUnsaved(last) || context.withoutUndo === true) return last;
   const warn = (error: unknown): void => {
@@ -184,9 +231,9 @@ function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { too
 }
 
 /**
- * How to undo a restore, and where to find the writes that the undo lacks.
+ * Returns lines that say how to undo a restore, and where to find the writes that the undo lacks.
  *
- * @param which names the restore
+ * @param which how the lines refer to the restore, for example `the last restore`
  */
 export function undoAdvice(record: Restore, context: UndoContext, which = "this"): string[] {
   const { undo, firstUndo, undoMayLackWrites = false } = record;
@@ -197,7 +244,7 @@ export function undoAdvice(record: Restore, context: UndoContext, which = "this"
       `no undo was saved; to undo ${which}, pass member/snap/db of the old data directories to --from: ${context.machines.oldDataOf(record)}`,
     );
   }
-  lines.push(...laterWrites(record, context));
+  lines.push(...laterWritesAdvice(record, context));
   if ((undo !== undefined || record.withoutUndo === true) && undoMayLackWrites) {
     lines.push(
       `warning: the undo may lack the last writes, because members were killed or damaged; the write-ahead logs in the old data directories have them: ${context.machines.oldDataOf(record)}`,
@@ -209,8 +256,8 @@ export function undoAdvice(record: Restore, context: UndoContext, which = "this"
   return lines;
 }
 
-/** @returns one line until the final state is saved, and none after that */
-export function laterWrites(record: Restore, { machines }: UndoContext): string[] {
+/** Returns a line that says where the writes missing from the undo are; empty once the final state is saved. */
+function laterWritesAdvice(record: Restore, { machines }: UndoContext): string[] {
   if (!hasUnsaved(record)) return [];
   return [`the writes after ${record.undo} are in the old data directories: ${machines.oldDataOf(record)}`];
 }

@@ -5,7 +5,7 @@ import {
   parseRelease,
   type Architecture,
 } from "../cluster/etcd-release";
-import { orUndefined } from "../common/errors";
+import { tryOrUndefined } from "../common/errors";
 import { readPart } from "../common/read-part";
 import { runProgram } from "../common/run-program";
 
@@ -27,17 +27,17 @@ export interface MemberEtcd {
 
 /** The etcd to find, and where to download it. */
 export interface EtcdSearch {
-  /** Must be in the same folder as etcd. */
+  /** The program to find. It must be in the same folder as etcd. */
   readonly program: EtcdProgram;
   /** A release, or a minor version (`3.6`). @default - any supported release */
   readonly release: string | undefined;
-  /** Undefined if the cluster is new. */
+  /** The etcd that the members run, or ran last. Undefined if the cluster is new. */
   readonly members: MemberEtcd | undefined;
   /** SHA-256 of the release's tarball, from the definition. */
   readonly sha256: Readonly<Partial<Record<Architecture, string>>>;
   readonly downloadBaseUrl: string;
   readonly cacheDir: string;
-  /** Undefined if etcd has no releases for this machine. */
+  /** This machine's architecture. Undefined if etcd has no releases for it. */
   readonly architecture: Architecture | undefined;
   readonly signal: AbortSignal | undefined;
   /** Prints a progress message. */
@@ -45,7 +45,7 @@ export interface EtcdSearch {
 }
 
 export interface EtcdBinary {
-  /** Absolute path. */
+  /** Absolute path of the binary. */
   readonly etcd: string;
   readonly release: string;
 }
@@ -57,12 +57,12 @@ export interface FoundEtcd extends EtcdBinary {
   readonly detail: string;
 }
 
-/** @param source where it came from, for the user */
+/** Creates a search result. `source` tells the user where the binary came from. */
 export function foundEtcd(etcd: string, release: string, origin: EtcdOrigin, source: string): FoundEtcd {
   return { etcd, release, origin, detail: `etcd ${release} from ${source}: ${etcd}` };
 }
 
-/** The result of one source. `misses` explains why binaries were not used. */
+/** The result of searching one source, such as PATH. `misses` explains why binaries were not used. */
 export interface SourceAnswer {
   readonly found?: FoundEtcd;
   readonly misses: readonly string[];
@@ -122,7 +122,7 @@ export async function readRelease(
 }
 
 /**
- * Like {@link readRelease}, but a release that does not match the search is a problem, too.
+ * Returns the release of a binary, or a problem if the binary does not run or does not match the search.
  *
  * @param known the release of the binary. @default - asks the binary
  */
@@ -148,7 +148,7 @@ function checkFormat(file: string): string | undefined {
   if (process.platform !== "linux") return undefined;
 
   // If the file cannot be read, running it reports the reason. A short file is padded with zeros.
-  const header = orUndefined(() => Buffer.concat([readPart(file, 0, 20)], 20));
+  const header = tryOrUndefined(() => Buffer.concat([readPart(file, 0, 20)], 20));
   if (header === undefined || header.toString("latin1", 0, 2) === "#!") return undefined;
   if (header.toString("latin1", 0, 4) !== "\x7fELF") return "is not an executable";
 

@@ -50,7 +50,7 @@ export async function downloadTarball(
   { signal, onLine }: Progress,
 ): Promise<CachedTarball> {
   const cacheDir = resolve(defaultCacheDir());
-  return cachedTarball({ url, sha256, cacheDir, signal, say: onLine }).catch((error: unknown) => {
+  return cachedTarball({ url, sha256, cacheDir, signal, onLine }).catch((error: unknown) => {
     if (!(error instanceof ExternalError) || signal.aborted) throw error;
     throw new ExternalError(`cannot download etcd: ${error.message}`, {
       remedy: `set HTTPS_PROXY if this network needs a proxy, set etcd.downloadBaseUrl to a reachable mirror, or download the file yourself to ${tarballPath({ cacheDir, sha256 })} (sha256 ${sha256})`,

@@ -49,7 +49,7 @@ function archiveFor({
   return { release, name, url };
 }
 
-/** Checksums are only pinned for Linux. On macOS, they are downloaded with the release. */
+/** Returns the expected checksum of an archive. It is pinned for Linux, and downloaded from the mirror on macOS. */
 async function checksumOf({ release, name }: Archive, search: EtcdSearch): Promise<string | undefined> {
   if (process.platform === "linux") return expectedSha256(search, release);
   const { downloadBaseUrl, signal } = search;
@@ -62,7 +62,7 @@ async function fetchRelease(search: EtcdSearch, archive: Archive, sha256: string
   const { release, url } = archive;
   const folder = cacheEntry(search, "release", release);
   // On Linux, deploys on AWS use the same cached file.
-  const { file, from } = await cachedTarball({ url, sha256, cacheDir, signal, say: onProgress });
+  const { file, from } = await cachedTarball({ url, sha256, cacheDir, signal, onLine: onProgress });
 
   await withScratchFolder(join(cacheDir, "release"), `v${release}`, async (scratch) => {
     const unpacked = join(scratch, "unpacked");
@@ -104,7 +104,7 @@ async function unpackTarball(tarball: string, into: string): Promise<void> {
   });
 }
 
-/** Uses unzip(1), which is part of macOS. */
+/** Extracts etcd's programs from a zip file with unzip(1), which is part of macOS. */
 async function unpackZip(zip: string, { name }: Archive, into: string): Promise<void> {
   const programs = `${basename(name, ".zip")}/etcd*`;
   const { failure } = await runProgram("unzip", ["-q", "-j", zip, programs, "-d", into]);

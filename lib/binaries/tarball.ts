@@ -10,7 +10,7 @@ import { download, type DownloadOptions } from "./download";
 interface CachedTarballOptions extends Pick<DownloadOptions, "url" | "sha256" | "signal"> {
   readonly cacheDir: string;
   /** Called with a line for the user, e.g. about the progress. */
-  readonly say: (line: string) => void;
+  readonly onLine: (line: string) => void;
 }
 
 /** A tarball in the cache with a valid checksum. */
@@ -19,7 +19,7 @@ export interface CachedTarball {
   readonly from: "cache" | "download";
 }
 
-/** Tarballs of etcd have 20 to 30 MB, which takes minutes on slow connections. */
+/** Interval between progress lines. Tarballs of etcd are 20 to 30 MB, which takes minutes on slow connections. */
 const PROGRESS_EVERY_MS = 5_000;
 
 /** Path of a tarball or zip file in the cache. It depends on the checksum only, not on the mirror. */
@@ -35,33 +35,33 @@ export function tarballPath(request: { cacheDir: string; sha256: string; url?: s
  * @throws ExternalError if the download fails or the checksum is different
  */
 export async function cachedTarball(request: CachedTarballOptions): Promise<CachedTarball> {
-  const { url, sha256, cacheDir, signal, say } = request;
+  const { url, sha256, cacheDir, signal, onLine } = request;
   const file = tarballPath(request);
 
   const kept = await sha256OfFile(file);
   if (kept === sha256.toLowerCase()) return { file, from: "cache" };
   if (kept !== undefined) {
-    say(`${file} is damaged (its sha256 is ${kept}): downloading it again`);
+    onLine(`${file} is damaged (its sha256 is ${kept}): downloading it again`);
     await rm(file, { force: true });
   }
 
   const folder = join(cacheDir, "tarballs");
   await withScratchFolder(folder, sha256.slice(0, 12), async (scratch) => {
     const fresh = join(scratch, "tarball");
-    say(`downloading ${url}`);
-    await download({ url, file: fresh, sha256, signal, onProgress: reportProgress(say) });
+    onLine(`downloading ${url}`);
+    await download({ url, file: fresh, sha256, signal, onProgress: reportProgress(onLine) });
     await rename(fresh, file);
   });
   return { file, from: "download" };
 }
 
-function reportProgress(say: CachedTarballOptions["say"]): NonNullable<DownloadOptions["onProgress"]> {
+function reportProgress(onLine: CachedTarballOptions["onLine"]): NonNullable<DownloadOptions["onProgress"]> {
   let last = performance.now();
   return (receivedBytes, totalBytes) => {
     if (performance.now() - last < PROGRESS_EVERY_MS) return;
     last = performance.now();
     const total = totalBytes === undefined ? "" : ` of ${humanizeBytes(totalBytes)}`;
-    say(`  ${humanizeBytes(receivedBytes)}${total}`);
+    onLine(`  ${humanizeBytes(receivedBytes)}${total}`);
   };
 }
 

@@ -1,4 +1,4 @@
-/** What a target observes of a cluster. Each machine has one name here: the target matches it by a key of its own. */
+/** What a target observes of a cluster. Members are identified by name; each target maps its machines to the names. */
 import type { ListedMember, MemberStatus } from "../client/member-status";
 import { quorum } from "../cluster/cluster";
 import { largestGroup } from "../verification/group-by";
@@ -7,19 +7,19 @@ import { largestGroup } from "../verification/group-by";
 export interface WantedMember {
   readonly name: string;
   readonly peerUrl: string;
-  /** What etcd reads only when it starts, by key of the definition. */
+  /** The settings that etcd reads only when it starts, by their key in the definition. */
   readonly settings: Readonly<Record<string, string>>;
 }
 
 /** What is on a member's machine. */
 export interface ActualMember {
   readonly name: string;
-  /** Identifies a member that leaves before it has ever started. @default - unknown */
+  /** The peer URL, which identifies a member that is removed before it has ever started. @default - unknown */
   readonly peerUrl?: string | undefined;
   readonly isRunning: boolean;
-  /** `lost`: it had data. `none`: it has never started, or nothing is left of it. */
+  /** State of the member's data. `lost`: it had data. `none`: it has never started, or nothing is left of it. */
   readonly data: "kept" | "lost" | "none";
-  /** Those with which it runs, or ran last; empty if unknown. */
+  /** The settings with which the member runs, or last ran; empty if unknown. */
   readonly settings: Readonly<Record<string, string>>;
   /** The release that last used its data. @default - unknown */
   readonly dataRelease?: string | undefined;
@@ -27,7 +27,7 @@ export interface ActualMember {
   readonly databaseBytes?: number | undefined;
   /** Path of its data directory, for advice. @default - unknown */
   readonly dataDir?: string | undefined;
-  /** The same for two members only if one has a copy of the other's data. @default - unknown */
+  /** Fingerprint of the data. Two members share it only if one has a copy of the other's data. @default - unknown */
   readonly dataId?: string | undefined;
   /** Whether it has ever had a leader. @default - unknown */
   readonly wasReady?: boolean | undefined;
@@ -38,7 +38,7 @@ export interface ActualMember {
 /** A member of both the definition and the cluster, whose machine cannot be reached. */
 export interface UnreachableMember {
   readonly name: string;
-  /** For example `No route to host`. */
+  /** Why the machine cannot be reached, for example `No route to host`. */
   readonly cause: string;
   /** A command that shows whether the machine is back. */
   readonly check: string;
@@ -55,21 +55,25 @@ export interface ClusterState {
   readonly hasQuorum: boolean;
   /** ID of the leader; undefined without a quorum. */
   readonly leaderId?: string | undefined;
-  /** Those of the members that respond. @default - the members were not asked */
+  /** Statuses of the members that respond. @default - the members were not asked */
   readonly statuses?: readonly MemberStatus[] | undefined;
   /** Names of the members that stay learners. */
   readonly learners: readonly string[];
   /** Names of members to restart even if nothing has changed. @default - none */
   readonly restart?: ReadonlySet<string> | undefined;
-  /** @default - none is known */
+  /** Corrupt members and alarms that a comparison of the data has found. @default - none is known */
   readonly corruption?: Corruption | undefined;
-  /** Names of the members that need no further comparison in this run. @default - it has not compared the data */
+  /** Names of the members whose data needs no further comparison in this run. @default - nothing was compared */
   readonly compared?: readonly string[] | undefined;
   /** Names of the members whose hash was the majority's in this run, until their next step. @default - none */
   readonly provenSound?: readonly string[] | undefined;
   /** Whether members with the old and the new settings cannot connect to each other. @default false */
   readonly mustRestartTogether?: boolean | undefined;
-  /** They get no steps. In `actual`, they are stopped and have no data. @default - none */
+  /**
+   * Members whose machines cannot be reached. They get no steps, and appear in `actual` as stopped and without data.
+   *
+   * @default - none
+   */
   readonly unreachable?: readonly UnreachableMember[] | undefined;
 }
 
@@ -87,8 +91,9 @@ export const votersOf = (listed: readonly ListedMember[]): ListedMember[] =>
   listed.filter(({ isLearner }) => !isLearner);
 
 /**
- * The members that name the leader which most of them name. In a tie, the higher term wins. A leader whose disk hangs
- * still names itself after it was replaced, and a member that has formed its own cluster can have any term.
+ * Returns the largest group of members that report the same leader. In a tie, the higher term wins. Group size counts
+ * first, because a leader whose disk hangs still reports itself after it was replaced, and a member that has formed its
+ * own cluster can have any term.
  *
  * @returns the leader first, and then the followers that have applied the most, because the others may lack the last
  *   change; empty if none has a leader
@@ -133,7 +138,10 @@ export function membershipOf(
   return { listed: recorded.length > 0 ? recorded : listed, statuses, hasQuorum: false };
 }
 
-/** If the first deploy was interrupted, a quorum of its members may have accepted writes after that. */
+/**
+ * Derives the member list from `ETCD_INITIAL_CLUSTER`; empty if the members cannot have formed a cluster. Even if the
+ * first deploy was interrupted before it saved the list, a quorum may have accepted writes since.
+ */
 function initialMembers(actual: readonly ActualMember[]): ListedMember[] {
   const started = actual.filter(({ data }) => data !== "none");
   const isQuorumStarted = (peers: string): boolean =>
@@ -146,12 +154,12 @@ function initialMembers(actual: readonly ActualMember[]): ListedMember[] {
 
   return (founder?.initialCluster?.split(",") ?? []).map((entry) => {
     const [name = "", peerUrl = ""] = entry.split("=");
-    return unaskedMember(actual.find((machine) => machine.peerUrl === peerUrl)?.name ?? name, peerUrl);
+    return placeholderMember(actual.find((machine) => machine.peerUrl === peerUrl)?.name ?? name, peerUrl);
   });
 }
 
-/** Stands for a voting member until etcd has reported its ID. */
-export const unaskedMember = (name: string, peerUrl: string): ListedMember => ({
+/** Creates a member list entry for a voter whose ID etcd has not reported yet. Its name serves as the ID. */
+export const placeholderMember = (name: string, peerUrl: string): ListedMember => ({
   id: name,
   name,
   peerUrls: [peerUrl],
@@ -165,7 +173,7 @@ export const isRunning = (name: string, { actual }: ClusterState): boolean =>
 export const isUnreachable = (name: string, { unreachable = [] }: ClusterState): boolean =>
   unreachable.some((member) => member.name === name);
 
-/** Whether the quorum does not depend on this member, because it is stopped, frozen or cut off. */
+/** Whether a member is stopped, frozen or cut off, so that the quorum does not depend on it. */
 export function isUnavailable(name: string, state: ClusterState): boolean {
   const { listed, statuses, leaderId } = state;
   if (!isRunning(name, state)) return true;
@@ -175,10 +183,10 @@ export function isUnavailable(name: string, state: ClusterState): boolean {
   return !statuses.some((status) => status.memberId === voter.id && status.leaderId === leaderId);
 }
 
-/** What `up` can repair, because a majority has the same data. */
+/** Corruption that `up` can repair, because a majority has the same data. */
 export interface Corruption {
   /** The members whose data differs from that of the majority. */
   readonly memberIds: readonly string[];
-  /** The members that the alarm CORRUPT names. */
+  /** IDs of the members that the alarm CORRUPT names. */
   readonly alarms: readonly string[];
 }

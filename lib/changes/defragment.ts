@@ -21,15 +21,19 @@ export interface DefragmentedMember {
 
 interface DefragmentOptions extends WaitOptions {
   readonly allowDowntime: boolean;
-  /** @default - 5% of the database is free, or it has reached the quota */
-  readonly isWorthIt?: (status: MemberStatus) => boolean;
+  /**
+   * Whether a member is worth defragmenting.
+   *
+   * @default - 5% of the database is free, or it has reached the quota
+   */
+  readonly shouldDefragment?: (status: MemberStatus) => boolean;
 }
 
-/** etcd copies the whole database, which can take minutes. */
+/** Timeout for defragmenting one member. etcd copies the whole database, which can take minutes. */
 const CALL_TIMEOUT_MS = 3_600_000;
-/** If less of a database is free, it is not worth the pause. */
+/** Minimum share of free space in a database that justifies pausing its member. */
 const MIN_FREE_PERCENT = 5;
-/** Besides the copy, etcd needs room for the next file of its write-ahead log. */
+/** Size of a write-ahead log file. etcd needs room for the next one, besides the copy of the database. */
 const LOG_FILE_BYTES = 64e6;
 
 /**
@@ -43,7 +47,7 @@ const LOG_FILE_BYTES = 64e6;
 export async function defragment(
   client: ClusterClient,
   connection: ClusterConnection,
-  { signal, onLine, timeoutMs, allowDowntime, isWorthIt = hasFreeSpace }: DefragmentOptions,
+  { signal, onLine, timeoutMs, allowDowntime, shouldDefragment = hasFreeSpace }: DefragmentOptions,
 ): Promise<DefragmentedMember[]> {
   const problem = "members can only be defragmented while all of them are healthy";
   const actions: Omit<Handover, "leader" | "next"> = {
@@ -76,7 +80,7 @@ export async function defragment(
     reached.set(before.memberId, member.endpoint.url);
 
     const name = names.get(before.memberId) ?? member.endpoint.url;
-    const skipped = reasonToSkip(before, isWorthIt);
+    const skipped = reasonToSkip(before, shouldDefragment);
     if (skipped !== undefined) {
       onLine(`${name}: skipped, ${skipped}`);
       results.push({ name, bytesBefore: before.dbSizeBytes, bytesAfter: before.dbSizeBytes, skipped });
@@ -103,7 +107,10 @@ export async function defragment(
   return results;
 }
 
-/** etcd does not report its free disk space, and keeps a failed copy until it restarts. */
+/**
+ * Rethrows the error of a defragmentation, with advice if the disk is full. etcd does not report its free disk space,
+ * and keeps a failed copy until it restarts.
+ */
 function explainFullDisk(cause: unknown, name: string, status: MemberStatus): never {
   if (!(cause instanceof EndpointProblem) || !/no space left|disk quota exceeded/.test(cause.detail)) {
     throw cause;
@@ -119,8 +126,8 @@ function explainFullDisk(cause: unknown, name: string, status: MemberStatus): ne
 }
 
 /**
- * The members' own URLs select these members. Any other endpoint may be a load balancer, which stands for the whole
- * cluster but leads to one member.
+ * Reports the voters that no endpoint led to. It only warns if all endpoints are members' own client URLs, because the
+ * user chose those members. Otherwise it throws: a load balancer stands for the whole cluster, but leads to one member.
  */
 function reportMissed(
   listed: readonly ListedMember[],
@@ -157,18 +164,18 @@ function reportMissed(
 
 function reasonToSkip(
   status: MemberStatus,
-  isWorthIt: (status: MemberStatus) => boolean,
+  shouldDefragment: (status: MemberStatus) => boolean,
 ): string | undefined {
   if (status.isLearner) return "a learner cannot be defragmented";
-  if (isWorthIt(status)) return undefined;
+  if (shouldDefragment(status)) return undefined;
   return `${Math.floor(freePercent(status))}% of ${humanizeBytes(status.dbSizeBytes)} is free`;
 }
 
-/** Before 3.4, etcd does not report the size in use, so all of it may be free. */
+/** Returns the free share of a database. It is 100 before etcd 3.4, which does not report the size in use. */
 const freePercent = ({ dbSizeBytes, dbSizeInUseBytes = 0 }: MemberStatus): number =>
   (100 * (dbSizeBytes - dbSizeInUseBytes)) / dbSizeBytes;
 
-/** At the quota, a little room is enough to go on. */
+/** Whether defragmenting would free enough space. During the alarm NOSPACE, even a little is enough. */
 const hasFreeSpace = (status: MemberStatus): boolean =>
   freePercent(status) >= MIN_FREE_PERCENT || status.alarms.some(({ type }) => type === "NOSPACE");
 

@@ -2,7 +2,7 @@
 import { quorum } from "../cluster/cluster";
 import { canDowngrade, compareReleases, minorVersion } from "../cluster/etcd-release";
 import { formatSize } from "../cluster/units";
-import { changeByRestore, quotedCommand } from "../common/advice";
+import { changeByRestoreAdvice, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { isRunning, isUnreachable, votersOf, type ActualMember, type ClusterState } from "./cluster-state";
@@ -33,6 +33,8 @@ const GUARDS = [
 ];
 
 /**
+ * Refuses a change that would lose data or the quorum, with the error of the first guard that objects.
+ *
  * @throws {UsageError} if the definition asks for such a change
  * @throws {ExternalError} if data is missing
  */
@@ -43,27 +45,30 @@ export function checkGuards(context: GuardContext): void {
   }
 }
 
-/** The members could not connect to each other during the change. */
+/** Refuses to turn TLS on or off. The members could not connect to each other during the change. */
 function otherScheme({ state: { wanted, listed } }: GuardContext): UsageError | undefined {
   const schemes = (urls: readonly string[]): Set<string> => new Set(urls.map((url) => new URL(url).protocol));
   const old = schemes(listed.flatMap(({ peerUrls }) => peerUrls));
   const isSame = [...schemes(wanted.map(({ peerUrl }) => peerUrl))].every((scheme) => old.has(scheme));
   if (old.size === 0 || isSame) return undefined;
 
-  if (!old.has("https:")) return needsRestore("the cluster was created without TLS, which cannot be changed");
+  if (!old.has("https:"))
+    return restoreRequiredError("the cluster was created without TLS, which cannot be changed");
   // Without TLS, users who have only a certificate cannot log in.
   const firstStep = "deploy auth: false if authentication is on, ";
-  return needsRestore("the cluster was created with TLS, which cannot be changed", firstStep);
+  return restoreRequiredError("the cluster was created with TLS, which cannot be changed", firstStep);
 }
 
-const needsRestore = (message: string, firstStep = ""): UsageError =>
+const restoreRequiredError = (message: string, firstStep = ""): UsageError =>
   new UsageError(message, {
-    remedy: `undo the edit\nif you still need the change: ${firstStep}${changeByRestore("repeat the edit")}`,
+    remedy: `undo the edit\nif you still need the change: ${firstStep}${changeByRestoreAdvice("repeat the edit")}`,
   });
 
 function unsupportedRelease({ state }: GuardContext): UsageError | undefined {
-  const [releases, to] = [dataReleasesIn(state), wantedReleaseIn(state)];
-  const [oldest, latest] = [releases[0], releases.at(-1)];
+  const releases = dataReleasesIn(state);
+  const to = wantedReleaseIn(state);
+  const oldest = releases[0];
+  const latest = releases.at(-1);
   if (oldest === undefined || latest === undefined || to === undefined) return undefined;
   // An unfinished upgrade can be undone, but not together with a downgrade.
   return releaseRefusal(canDowngrade(oldest, to) ? latest : oldest, to, state.hasQuorum);
@@ -80,9 +85,13 @@ function startWithOtherRelease({ state, steps }: GuardContext): UsageError | und
   );
 }
 
-/** No member could start: `allowedVersionRange` in etcd's server/etcdserver/cluster_util.go. */
+/**
+ * Refuses to add or replace a member during a downgrade. The new member could not start: see `allowedVersionRange` in
+ * etcd's server/etcdserver/cluster_util.go.
+ */
 function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undefined {
-  const [releases, to] = [dataReleasesIn(state), wantedReleaseIn(state)];
+  const releases = dataReleasesIn(state);
+  const to = wantedReleaseIn(state);
   const isEnabled = state.statuses?.some(({ downgradeTarget }) => downgradeTarget) === true;
   const from = releases.at(isEnabled ? -1 : 0);
   const joining = steps.find(({ kind }) => kind === "add" || kind === "replace");
@@ -95,12 +104,16 @@ function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undef
   });
 }
 
-/** When the last member with the old release leaves, etcd completes the upgrade, and rejects that release. */
+/**
+ * Refuses to undo an unfinished upgrade while the last member with the old release leaves. etcd would then complete the
+ * upgrade, and reject that release.
+ */
 function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undefined {
   const to = wantedReleaseIn(state);
   const replaced = steps.filter(({ kind }) => kind === "replace").map(({ member }) => member);
   const staying = state.actual.filter(({ name }) => isWanted(name, state) && !replaced.includes(name));
-  const [releases, kept] = [dataReleasesIn(state), dataReleasesIn({ ...state, actual: staying })];
+  const releases = dataReleasesIn(state);
+  const kept = dataReleasesIn({ ...state, actual: staying });
 
   const isNewer = (release: string): boolean =>
     compareReleases(minorVersion(release), minorVersion(to ?? release)) > 0;
@@ -115,7 +128,7 @@ function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undef
   );
 }
 
-/** The others would look for the member at its old peer URL. */
+/** Refuses to change a member's peer URL, because the others would still use the old one. */
 function movedPeers({ state: { wanted, actual, listed } }: GuardContext): UsageError | undefined {
   for (const { name, peerUrl } of wanted) {
     const known = listed.find((entry) => entry.name === name)?.peerUrls;
@@ -127,9 +140,12 @@ function movedPeers({ state: { wanted, actual, listed } }: GuardContext): UsageE
 }
 
 export const movedPeerError = (oldUrl: string): UsageError =>
-  needsRestore(`the address and peer port of the member at ${oldUrl} cannot be changed`);
+  restoreRequiredError(`the address and peer port of the member at ${oldUrl} cannot be changed`);
 
-/** A member that leaves would keep the old CAs, so the others could not count on its vote. */
+/**
+ * Refuses to remove a running member while the members get new CAs. It would keep the old CAs, so the others could not
+ * count on its vote.
+ */
 function removalWithNewCas({ state, steps }: GuardContext): UsageError | undefined {
   const leaving = steps.find(({ kind, member }) => kind === "remove" && isRunning(member, state));
   if (leaving === undefined || state.mustRestartTogether !== true) return undefined;
@@ -138,12 +154,12 @@ function removalWithNewCas({ state, steps }: GuardContext): UsageError | undefin
   });
 }
 
-/** The file of a database can be larger than its pages by this much: `AllocSize` in https://github.com/etcd-io/bbolt. */
+/** How much larger a database file can be than its pages: `AllocSize` in https://github.com/etcd-io/bbolt. */
 const PREALLOCATED_BYTES = 16 * 2 ** 20;
 
 /**
- * etcd would reject all writes. It compares the size of all pages, including free ones. A database that has filled its
- * present quota is not a reason to refuse other changes.
+ * Refuses a new quota that a database has already reached, because etcd would reject all writes. etcd counts all pages,
+ * including free ones. A database that has filled its present quota is not a reason to refuse other changes.
  */
 function smallQuota({ state }: GuardContext): UsageError | undefined {
   const { wanted, actual, listed, statuses } = state;
@@ -164,7 +180,10 @@ function smallQuota({ state }: GuardContext): UsageError | undefined {
   );
 }
 
-/** Two members with the same ID would damage each other's data. */
+/**
+ * Refuses to continue if a member has a copy of another's data directory. Two members with the same ID would damage
+ * each other's data.
+ */
 function copiedData({ state }: GuardContext): ExternalError | undefined {
   const members = state.actual
     .filter(({ name, dataId }) => dataId !== undefined && isWanted(name, state))
@@ -180,7 +199,10 @@ function copiedData({ state }: GuardContext): ExternalError | undefined {
   return undefined;
 }
 
-/** Without this check, the members would start again as a new, empty cluster. */
+/**
+ * Refuses to continue if too few members have their data to form a quorum. Without this check, the members would start
+ * again as a new, empty cluster.
+ */
 function lostData({ state }: GuardContext): ExternalError | undefined {
   const { listed, actual, hasQuorum } = state;
   const voters = votersOf(listed);

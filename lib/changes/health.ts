@@ -11,13 +11,15 @@ import { raftRequest } from "../verification/checks/raft-request";
 import { sameData } from "../verification/checks/same-data";
 import { withSession } from "../verification/session";
 import { REQUIRED_CHECKS, verifyOnce } from "../verification/verify";
-import { needsRoot } from "./membership";
+import { rootRoleRemedy } from "./membership";
 
 const QUORUM_CHECKS = [oneLeader, raftTerm, raftLag, raftRequest];
-/** The repair of corrupt data depends on all members, and only some are checked here. */
+/**
+ * Returns the advice to run `verify`. Repairing corrupt data depends on all members, and only some are checked here.
+ */
 export const seeVerify = (): string => `run ${quotedCommand("verify")}, and follow its advice`;
 const POLL_MS = 100;
-/** Members often need this long after a restart. */
+/** Delay before the wait is reported to the user. Members often need this long after a restart. */
 const REPORT_AFTER_MS = 5000;
 
 export interface WaitOptions extends Progress {
@@ -71,7 +73,7 @@ export async function untilHealthy(
     if (waitedMs > timeoutMs || failures.some(({ permanent }) => permanent)) {
       const remedies = failures.flatMap(({ id, kind, permanent, remedy }) => {
         if (kind === "different-data" || kind === "corrupt") return seeVerify();
-        return id === "authentication" && permanent ? needsRoot() : (remedy ?? []);
+        return id === "authentication" && permanent ? rootRoleRemedy() : (remedy ?? []);
       });
       throw new ExternalError(`${problem}: ${reasons}`, {
         remedy: [...new Set(remedies)].join("\n") || "run the same command again when the cause is fixed",

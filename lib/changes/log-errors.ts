@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
-import { orUndefined } from "../common/errors";
-import { jsonIn } from "../common/parse-json";
+import { tryOrUndefined } from "../common/errors";
+import { tryParseJson } from "../common/parse-json";
 import { readPart } from "../common/read-part";
 
 const TAIL_BYTES = 256 * 1024;
@@ -9,7 +9,7 @@ const MAX_LINE_LENGTH = 400;
 
 /** Returns the errors in etcd's log after `offset`, or else its last lines. */
 export function lastErrors(logFile: string, offset = 0): string[] {
-  const tail = orUndefined(() =>
+  const tail = tryOrUndefined(() =>
     readPart(logFile, Math.max(offset, statSync(logFile).size - TAIL_BYTES), TAIL_BYTES),
   );
   return errorsIn(tail?.toString() ?? "");
@@ -25,7 +25,7 @@ export function errorsIn(log: string): string[] {
     .map((line) => (line.length > MAX_LINE_LENGTH ? `${line.slice(0, MAX_LINE_LENGTH)}...` : line));
 }
 
-/** The first match applies. */
+/** Log patterns for each cause of an etcd exit. The first match applies. */
 const CAUSES = {
   "full disk": /no space left on device/i,
   permissions: /permission denied|operation not permitted/i,
@@ -43,7 +43,11 @@ export type ExitCause = keyof typeof CAUSES;
 export const exitCauseIn = (errors: readonly string[]): ExitCause | undefined =>
   (Object.keys(CAUSES) as ExitCause[]).find((cause) => errors.some((line) => CAUSES[cause].test(line)));
 
-/** @internal exported for tests */
+/**
+ * Returns the error message in a line of etcd's log; undefined if the line is not an error.
+ *
+ * @internal exported for tests
+ */
 export function reasonIn(line: string): string | undefined {
   const entry = parseEntry(line);
   if (entry === undefined) return /^(panic|fatal error|error|\S*etcd):/i.test(line) ? line : undefined;
@@ -75,6 +79,6 @@ function parseEntry(line: string): Record<string, unknown> | undefined {
 }
 
 function parseJson(line: string): Record<string, unknown> | undefined {
-  const value = jsonIn(line);
+  const value = tryParseJson(line);
   return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : undefined;
 }

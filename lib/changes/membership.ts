@@ -9,25 +9,25 @@ import { leaderAndFollowers, type MembersAnswer, type WantedMember } from "./clu
 import { WAIT_LONGER } from "./time-limit";
 
 /**
- * After a restart, etcd rejects new members until its members have been connected for 5 s (`HealthInterval` in
- * etcdserver).
+ * How long a rejected request is retried. After a restart, etcd rejects new members until its members have been
+ * connected for 5 s (`HealthInterval` in etcdserver).
  */
 const ACCEPT_TIMEOUT_MS = 60_000;
 const RETRY_MS = 200;
-/** Other characters could add an entry to the peer list, or a line to the env file. */
+/** Matches a URL with only safe characters. Others could add an entry to the peer list, or a line to the env file. */
 const PLAIN_URL = /^[\w.:/[\]-]+$/;
 
-export const needsRoot = (): string =>
+export const rootRoleRemedy = (): string =>
   `the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD\nif the user operator has lost this role, ${quotedCommand("grant")} prints how to get it back`;
 
-/** IDs in `ListedMember` are hexadecimal. */
+/** Converts the hexadecimal ID of a `ListedMember` to the decimal form that requests need. */
 export const decimal = (id: string): string => BigInt(`0x${id}`).toString();
 
 export interface EtcdRequest {
-  /** Follows `cannot` in the error message. */
+  /** What the request does, for example `cancel the downgrade`. It follows `cannot` in the error message. */
   readonly purpose: string;
   readonly call: MemberRequest<unknown>;
-  /** The error if an earlier attempt has already carried it out, without a response in time. */
+  /** Matches the error that counts as success, because an earlier attempt has already carried out the request. */
   readonly done?: RegExp;
   /** How long a learner may take to get all data. After that, the next run goes on waiting. */
   readonly catchUpMs?: number;
@@ -37,7 +37,11 @@ export interface EtcdRequest {
 
 export type NewMember = Omit<WantedMember, "settings">;
 
-/** @returns undefined if no member that responds has a leader */
+/**
+ * Asks the members for their statuses, their leader and the member list.
+ *
+ * @returns undefined if no member that responds has a leader
+ */
 export async function askMembers(
   endpoints: readonly string[],
   { tls, user, connectTo }: Pick<ClusterConnection, "tls" | "user" | "connectTo">,
@@ -48,7 +52,7 @@ export async function askMembers(
   return ClusterClient.with(options, async (client) => {
     const answers = await Promise.all(client.all.map((member) => settle(getStatus(member))));
     const denied = answers.find((answer) => !answer.ok && isAboutUser(answer.problem.kind));
-    if (denied?.ok === false) throw new ExternalError(denied.problem.message, { remedy: needsRoot() });
+    if (denied?.ok === false) throw new ExternalError(denied.problem.message, { remedy: rootRoleRemedy() });
 
     const responding = answers.flatMap((answer, index) =>
       answer.ok ? { member: client.all[index]!, status: answer.value } : [],
@@ -138,7 +142,7 @@ export async function untilAccepted<T>(
         ? `run the same command again; ${WAIT_LONGER}`
         : "run the same command again when the other members are healthy";
       throw new ExternalError(`cannot ${purpose}: ${error.message}`, {
-        remedy: isAboutUser(error.kind) ? needsRoot() : retry,
+        remedy: isAboutUser(error.kind) ? rootRoleRemedy() : retry,
         cause: error,
       });
     }

@@ -12,10 +12,10 @@ import { isUnavailable, type ClusterState } from "./cluster-state";
 import type { EtcdApi } from "./etcd-api";
 import type { WaitOptions } from "./health";
 
-/** The oldest release among the members determines the format of the data. Undefined for a new cluster. */
+/** Returns the oldest release among the members, which determines the data format. Undefined for a new cluster. */
 export const dataReleaseIn = (state: ClusterState): string | undefined => dataReleasesIn(state)[0];
 
-/** The oldest first. */
+/** Returns the etcd releases that last used the listed members' data, oldest first. */
 export function dataReleasesIn({ actual, listed }: ClusterState): string[] {
   return actual
     .filter(({ name }) => listed.some((entry) => entry.name === name))
@@ -27,7 +27,7 @@ export function dataReleasesIn({ actual, listed }: ClusterState): string[] {
 export const wantedReleaseIn = ({ wanted }: ClusterState): string | undefined =>
   wanted[0]?.settings["etcd.release"];
 
-/** @returns why members with data of `dataRelease` cannot change to `release` next */
+/** Returns an error if members with data of `dataRelease` cannot change directly to `release`. */
 export function releaseRefusal(
   dataRelease: string,
   release: string,
@@ -70,13 +70,19 @@ export function abandonedDowngradeIn(state: ClusterState): string | undefined {
 
 /** Whether the members change to a later minor version, or have yet to finish that. */
 export function isUpgrade(state: ClusterState): boolean {
-  const [from, to] = [dataReleaseIn(state), wantedReleaseIn(state)];
+  const from = dataReleaseIn(state);
+  const to = wantedReleaseIn(state);
   return from !== undefined && to !== undefined && compareReleases(minorVersion(to), minorVersion(from)) > 0;
 }
 
-/** @returns undefined if there is nothing to do, or the members have no quorum */
+/**
+ * Plans what must precede a change of the minor version: a backup, and preparing or canceling a downgrade.
+ *
+ * @returns undefined if there is nothing to do, or the members have no quorum
+ */
 export function planReleaseChange(state: ClusterState): ReleaseChange | undefined {
-  const [from, to] = [dataReleaseIn(state), wantedReleaseIn(state)];
+  const from = dataReleaseIn(state);
+  const to = wantedReleaseIn(state);
   if (from === undefined || to === undefined || !state.hasQuorum) return undefined;
 
   const version = minorVersion(to);

@@ -24,7 +24,10 @@ import { WAIT_LONGER } from "./time-limit";
 export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
   readonly state: ClusterState;
   readonly machines: Machines;
-  /** The health check does not compare large databases. */
+  /**
+   * Compares the data of voters that this run has not compared yet, and throws if the step must not go ahead. The
+   * health check does not compare large databases.
+   */
   readonly requireCompared: () => Promise<void>;
 }
 
@@ -35,7 +38,7 @@ export const noQuorum = (): ExternalError =>
     remedy: `see ${quotedCommand("verify")}; members that still run must be in the definition until the quorum is back\n${WAIT_LONGER}\nif most members are lost, remove them from the definition, and run ${quotedCommand("restore")}`,
   });
 
-/** @returns false if it timed out */
+/** Observes the cluster until `isReached` is true. Returns false after a timeout. */
 export function untilObserved(
   machines: Machines,
   { signal, timeoutMs }: WaitOptions,
@@ -53,8 +56,8 @@ export function carryOut(step: Step, context: StepContext): Promise<void> {
 }
 
 /**
- * If the members were changed after a first deploy in which they never had a quorum, their data belongs to a different
- * cluster. It must be gone from all machines before any member starts.
+ * Before a `create` step, sets aside the data from a first deploy that had different members and never reached a
+ * quorum. That data belongs to a different cluster, and must be gone from all machines before any member starts.
  */
 export async function discardFirstAttempt(
   { kind, member }: Step,
@@ -83,7 +86,7 @@ async function start(step: Step, context: StepContext): Promise<void> {
 }
 
 /**
- * Moves the data of a member that cannot start aside, so that the next comparison lets it join the others again.
+ * Sets aside the damaged data of a member that cannot start, so that the following steps replace the member.
  *
  * @throws {LostDataError} if the others cannot form a quorum
  */
@@ -107,7 +110,10 @@ export async function setDamagedDataAside(
   await machines.setDataAside(name);
 }
 
-/** Whether this run has compared these members. Different releases may have differed without a verdict. */
+/**
+ * Whether this run has compared the data of these members, and all members run the same release. Between releases, a
+ * comparison tolerates different hashes.
+ */
 const areKnownToAgree = (
   members: readonly ListedMember[],
   { compared = [], statuses = [] }: ClusterState,
@@ -115,7 +121,10 @@ const areKnownToAgree = (
   members.every(({ name }) => compared.includes(name)) &&
   statuses.every(({ version }) => version === statuses[0]!.version);
 
-/** etcd's initial corruption check also fails on a sound member, if a different one is corrupt. */
+/**
+ * Throws unless the members other than `name` include a quorum with the same data. etcd's initial corruption check also
+ * fails on a sound member, if a different one is corrupt.
+ */
 async function requireSameData(name: string, machines: Machines): Promise<void> {
   const others = othersThan(name, (await machines.observe()).listed);
   const { differ, majority, members } = await machines.etcd.compareData(others, { evenIfLarge: true });
@@ -141,7 +150,8 @@ async function restart(step: Step, context: StepContext): Promise<void> {
 async function add(step: Step, context: StepContext): Promise<void> {
   const { state, machines, timeoutMs, onLine } = context;
   const { member: name } = step;
-  const [peerUrl, others] = [peerUrlOf(name, state), othersThan(name, state.listed)];
+  const peerUrl = peerUrlOf(name, state);
+  const others = othersThan(name, state.listed);
 
   if (machines.untilJoined !== undefined) await machines.untilJoined(step, timeoutMs);
   else if (findByName(state.listed, name) === undefined) {
@@ -198,7 +208,7 @@ async function stopAndSetAside(name: string, machines: Machines): Promise<void> 
   await machines.setDataAside(name);
 }
 
-/** A member that has never started has no name, so its steps have its peer URL. */
+/** Finds a step's member in etcd's list, by name or peer URL. A member that has never started has no name. */
 const entryOf = (name: string, { listed }: ClusterState): ListedMember | undefined =>
   listed.find((entry) => entry.name === name || entry.peerUrls.includes(name));
 
@@ -207,7 +217,10 @@ const peerUrlOf = (name: string, { wanted }: ClusterState): string => findByName
 const othersThan = (name: string, listed: readonly ListedMember[]): ListedMember[] =>
   listed.filter((entry) => entry.name !== name);
 
-/** A voter counts for the quorum at once, but has no client URL to check until it has joined the others. */
+/**
+ * Refuses a restart that would cost the quorum because another voter has never started. A voter counts for the quorum
+ * at once, but has no client URL to check until it has joined the others.
+ */
 async function refuseUnstartedVoter(memberName: string, context: StepContext): Promise<void> {
   const voters = votersOf(context.state.listed);
   const unstarted = othersThan(memberName, voters).filter(({ clientUrls }) => clientUrls.length === 0);

@@ -1,4 +1,4 @@
-/** While a member's machine cannot be reached, a run does only what stops no healthy member. */
+/** Rules for runs in which a member's machine cannot be reached. By default, such a run stops no healthy member. */
 import { minorVersion } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
@@ -9,7 +9,10 @@ import { dataReleasesIn, wantedReleaseIn } from "./releases";
 
 export const hasUnreachable = ({ unreachable = [] }: ClusterState): boolean => unreachable.length > 0;
 
-/** etcd refuses new members until it is connected to all others: `mayAddMember` in server/etcdserver/server.go. */
+/**
+ * Whether a step has to wait until all machines are reachable. etcd refuses new members until it is connected to all
+ * others: `mayAddMember` in server/etcdserver/server.go.
+ */
 export function mustWait({ kind, member }: Step, state: ClusterState, allowDowntime: boolean): boolean {
   if (!hasUnreachable(state) || kind === "start") return false;
   if (kind === "restart") return !allowDowntime || otherMinorRelease(state) !== undefined;
@@ -35,12 +38,13 @@ const checksOf = (members: readonly UnreachableMember[]): string =>
   `check ${joinAnd(members.map(({ check }) => `\`${check}\``))}, then run the same command again`;
 
 /**
- * If the members that can be reached are not a quorum.
+ * Creates the error for a cluster whose reachable members are not a quorum.
  *
  * @returns a {@link LostDataError} only if none of them has a leader
  */
 export function unreachableMajorityError({ unreachable = [], statuses = [] }: ClusterState): ExternalError {
-  const [causes, remedy] = [causesOf(unreachable), checksOf(unreachable)];
+  const causes = causesOf(unreachable);
+  const remedy = checksOf(unreachable);
   return statuses.some(({ leaderId }) => leaderId !== undefined)
     ? new ExternalError(`${causes}\nthe cluster has a leader, but too few members can be reached`, { remedy })
     : new LostDataError(`${causes}\nthe other members have no quorum`, { remedy });
@@ -64,7 +68,7 @@ export function requireReachable(state: ClusterState, allowDowntime: boolean): v
 }
 
 /**
- * For commands that change all members.
+ * Requires that all machines are reachable, for commands that change every member.
  *
  * @param otherwise what to do after the members were removed from the definition
  * @throws {ExternalError} if a machine cannot be reached

@@ -1,7 +1,7 @@
 import { CommanderError, type Command } from "commander";
 import { resolve } from "node:path";
 import { withSelector, type RunContext } from "../common/advice";
-import { ExternalError, orUndefined } from "../common/errors";
+import { ExternalError, tryOrUndefined } from "../common/errors";
 import { printNotice } from "../common/print";
 import { findOnPath } from "../common/run-program";
 import { writeStepError } from "../terraform/step-error";
@@ -9,10 +9,13 @@ import { EXIT } from "./exit-codes";
 import { howToContinue } from "./interruption";
 import { reportError } from "./report-error";
 
-/** npm passes Ctrl-C on, so it arrives twice. Only a later one may end the command without its cleanup. */
+/**
+ * Time within which repeated signals count as one. npm forwards Ctrl-C, so it arrives twice. Only a later signal ends
+ * the command without its cleanup.
+ */
 const SAME_SIGNAL_MS = 500;
 
-/** The handler of a second Ctrl-C is outside of the command's asynchronous context. */
+/** Context of the running command, for the handler of a second Ctrl-C, which is outside the asynchronous context. */
 let running: RunContext | undefined;
 
 function reportInterruption(): number {
@@ -71,15 +74,21 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
   }
 }
 
-/** After `npm run local`, the user is in the checkout, whose `bin` may not be in PATH. */
+/**
+ * Returns `bin/cdktf-etcd` for suggested commands if the user runs it from the checkout and it is not in PATH, as after
+ * `npm run local`.
+ */
 function programPath(): string | undefined {
   const file = "bin/cdktf-etcd";
   // `resolve` throws if the current folder was deleted.
-  const isInCheckout = orUndefined(() => require.main?.filename === resolve(file));
+  const isInCheckout = tryOrUndefined(() => require.main?.filename === resolve(file));
   return isInCheckout && findOnPath("cdktf-etcd").length === 0 ? file : undefined;
 }
 
-/** Debian 12 and Ubuntu 24.04 have Node 18, with which the other modules cannot be loaded. */
+/**
+ * Fails if Node is older than 20.9. Debian 12 and Ubuntu 24.04 have Node 18, with which the other modules cannot be
+ * loaded.
+ */
 function checkNode(version: string): void {
   const [major = 0, minor = 0] = version.split(".").map(Number);
   if (major < 20 || (major === 20 && minor < 9)) {

@@ -3,9 +3,9 @@ import { EndpointProblem, type ProblemKind } from "./problem";
 interface Row {
   readonly kind: ProblemKind;
   readonly pattern: RegExp;
-  /** Only for calls that need a quorum, or only for others. @default - all calls */
+  /** Limits the row to calls that need a quorum (true), or that do not (false). @default - all calls */
   readonly needsQuorum?: boolean;
-  /** A function gets the call's timeout, which is 0 if it is unknown. */
+  /** The message for the user. A function gets the call's timeout, which is 0 if it is unknown. */
   readonly message: string | ((timeoutMs: number) => string);
   readonly remedy: string;
 }
@@ -18,10 +18,13 @@ const renewServer = "Replace the certificate file. etcd reloads it without a res
 const trustedClient =
   "Use a client certificate that is signed by the member's client CA (--trusted-ca-file).";
 
-/** The member knows the deadline as well. If it gives up first, the text is "context deadline…" or "Call cancelled". */
+/**
+ * Matches the errors of an exceeded deadline. The member knows the deadline as well. If it gives up first, the text is
+ * "context deadline…" or "Call cancelled".
+ */
 const DEADLINE = /DEADLINE_EXCEEDED|Deadline exceeded|CANCELLED: Call cancelled/i;
 
-/** A call that needs a quorum has timed out. */
+/** The row for the timeout of a call that needs a quorum. */
 const NOT_COMMITTED: Row = {
   kind: "no-quorum",
   needsQuorum: true,
@@ -94,8 +97,8 @@ const rows: readonly Row[] = [
   {
     kind: "client-certificate-expired",
     pattern: /alert certificate expired|alert number 45\b/i,
-    message: "the client certificate has expired",
-    remedy: "Renew it.",
+    message: "the client certificate has expired, or is not yet valid",
+    remedy: "Renew it. If it is new, check the clocks of the member and of the machine that issued it.",
   },
   {
     kind: "client-certificate-missing",
@@ -254,15 +257,15 @@ export function classify(
   const detail = error instanceof Error ? error.message : String(error);
   const row = rows.find(
     ({ needsQuorum = call.needsQuorum, kind, pattern }) =>
-      needsQuorum === call.needsQuorum && (pattern.test(detail) || detail.includes(inText(kind))),
+      needsQuorum === call.needsQuorum && (pattern.test(detail) || detail.includes(kindMarker(kind))),
   );
   return row === undefined
     ? new EndpointProblem("unknown", withoutCode(detail), { detail, cause: error })
     : fromRow(row, detail, call.callTimeoutMs, error);
 }
 
-/** Names the kind in an error that passes through gRPC, which only keeps the text. */
-export const inText = (kind: ProblemKind): string => `[${kind}]`;
+/** Returns a marker for an error message, by which `classify` recognizes the kind. gRPC only keeps an error's text. */
+export const kindMarker = (kind: ProblemKind): string => `[${kind}]`;
 
 /** The problem of a member that did not respond in time. */
 export function timedOut(callTimeoutMs: number, { needsQuorum = false } = {}): EndpointProblem {
@@ -270,7 +273,7 @@ export function timedOut(callTimeoutMs: number, { needsQuorum = false } = {}): E
   return fromRow(row, `timed out after ${Math.round(callTimeoutMs)} ms`, callTimeoutMs);
 }
 
-/** A problem that this program has noticed itself. */
+/** Creates a problem of a known kind, with the standard message and remedy. */
 export function endpointProblem(kind: ProblemKind, detail: string): EndpointProblem {
   return fromRow(
     rows.find((row) => row.kind === kind)!,
@@ -288,7 +291,7 @@ function fromRow(
   return new EndpointProblem(kind, text, { remedy, detail, cause });
 }
 
-/** `14 UNAVAILABLE: text` -> `text` */
+/** Removes gRPC's status code from a message: `14 UNAVAILABLE: text` -> `text` */
 function withoutCode(detail: string): string {
   return detail.replace(/^(?:\w+Error: )?\d+ [A-Z_]+: /, "");
 }

@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as tls from "node:tls";
-import { orUndefined } from "../common/errors";
+import { tryOrUndefined } from "../common/errors";
 import { encodedCertificatesIn } from "../x509/pem";
 
 /**
- * The first file that exists has the system's CAs. Go, and therefore etcdctl, reads the same ones (`root_linux.go` in
- * crypto/x509).
+ * Possible paths of the system's CA bundle; the first that exists is used. Go, and therefore etcdctl, reads the same
+ * ones (`root_linux.go` in crypto/x509).
  */
 const BUNDLES = [
   "/etc/ssl/certs/ca-certificates.crt",
@@ -43,11 +43,11 @@ function systemAuthorities(): Buffer[] {
 }
 
 function filesIn(folder: string): Buffer[] {
-  const names = orUndefined(() => readdirSync(folder)) ?? [];
+  const names = tryOrUndefined(() => readdirSync(folder)) ?? [];
   return names.flatMap((name) => contentOf(join(folder, name)));
 }
 
-/** Empty if the file does not exist or cannot be read. */
+/** Returns a list with the content of the file, or an empty list if it cannot be read. */
 function contentOf(file: string): Buffer[] {
-  return orUndefined(() => [readFileSync(file)]) ?? [];
+  return tryOrUndefined(() => [readFileSync(file)]) ?? [];
 }

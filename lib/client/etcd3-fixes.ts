@@ -3,7 +3,7 @@ import { isIP, type Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { checkServerIdentity, type SecureContext } from "node:tls";
 import { lazyRequire } from "../common/lazy-require";
-import { inText } from "./classify";
+import { kindMarker } from "./classify";
 import { withDeadline } from "./deadline";
 
 /** A private part of etcd3: the connections to one member, one for each of its services. */
@@ -13,7 +13,7 @@ interface Host {
   close: () => void;
 }
 
-/** Partly private in gRPC; older releases have no connectors. */
+/** gRPC's `ChannelCredentials`, with some private methods. Older releases have no connectors. */
 interface Credentials {
   readonly constructor: {
     createFromSecureContext: (context: SecureContext, options: VerifyOptions) => Credentials;
@@ -99,9 +99,9 @@ export function limitHandshakes(etcd: Etcd3, handshakeMs: () => number): Etcd3 {
 }
 
 /**
- * gRPC sends the endpoint's host as the server name (SNI), which must not be an IP address (RFC 6066, section 3): Node
- * 26 rejects it, and older versions print a warning (DEP0123). Without a server name, Node still checks that the
- * certificate is valid for the address.
+ * Clears the TLS server name if it is an IP address. gRPC sends the endpoint's host as the server name (SNI), which
+ * must not be an IP address (RFC 6066, section 3): Node 26 rejects it, and older versions print a warning (DEP0123).
+ * Without a server name, Node still checks that the certificate is valid for the address.
  */
 function omitAddressAsServerName({ connectionOptions: options }: Connector): void {
   if (options?.servername !== undefined && isIP(options.servername) !== 0) options.servername = "";
@@ -117,12 +117,13 @@ class Handshakes {
     this.sockets.add(socket);
     let rejectOnClose = (): void => undefined;
     const closed = new Promise<never>((_resolve, reject) => {
-      rejectOnClose = () => reject(new Error(`closed during the TLS handshake ${inText("disconnected")}`));
+      rejectOnClose = () =>
+        reject(new Error(`closed during the TLS handshake ${kindMarker("disconnected")}`));
       socket.once("close", rejectOnClose);
     });
     try {
       if (this.isClosed) socket.destroy();
-      const timeoutError = (): Error => new Error(`timeout of the TLS handshake ${inText("timed-out")}`);
+      const timeoutError = (): Error => new Error(`timeout of the TLS handshake ${kindMarker("timed-out")}`);
       return await withDeadline(Promise.race([connect(socket), closed]), this.timeoutMs(), timeoutError);
     } catch (error) {
       socket.destroy();
@@ -143,7 +144,10 @@ interface MaintenanceCalls {
   snapshot(request: object, metadata: unknown, options: object): Readable & { cancel(): void };
 }
 
-/** etcd3's own `snapshot` passes its arguments in the wrong order, so the user's token is not sent. */
+/**
+ * Opens the stream of a snapshot. etcd3's own `snapshot` passes its arguments in the wrong order, so the user's token
+ * is not sent.
+ */
 export function openSnapshot(etcd: Etcd3, options: { deadline: number }) {
   const { pool } = etcd as unknown as { pool: ICallable<unknown> };
   return pool.withConnection("Maintenance", ({ client, metadata }) =>
@@ -154,7 +158,7 @@ export function openSnapshot(etcd: Etcd3, options: { deadline: number }) {
 /** A member's status, with the fields that etcd 3.6 has added. */
 interface Status extends IStatusResponse {
   readonly storageVersion: string | undefined;
-  /** etcd clears it when the downgrade ends. */
+  /** Target version of the enabled downgrade. etcd clears it when the downgrade ends. */
   readonly downgradeTarget: string | undefined;
 }
 
@@ -162,7 +166,10 @@ interface InterceptorOptions {
   readonly method_definition: { responseDeserialize: (message: Buffer) => object };
 }
 
-/** etcd3 has the messages of 3.5, and drops unknown fields. See `StatusResponse` in etcd's rpc.proto. */
+/**
+ * Requests a member's status, including fields that etcd 3.6 has added. etcd3 has the messages of 3.5, and drops
+ * unknown fields. See `StatusResponse` in etcd's rpc.proto.
+ */
 export function requestStatus(etcd: Etcd3, options: { deadline: number }): Promise<Status> {
   const addFields = (call: InterceptorOptions, next: (call: InterceptorOptions) => unknown): unknown => {
     const { responseDeserialize } = call.method_definition;
@@ -179,7 +186,10 @@ export function requestStatus(etcd: Etcd3, options: { deadline: number }): Promi
   } as typeof options) as Promise<Status>;
 }
 
-/** A field with a text or a nested message: https://protobuf.dev/programming-guides/encoding/ */
+/**
+ * Returns the bytes of a protobuf field with a string or a nested message:
+ * https://protobuf.dev/programming-guides/encoding/
+ */
 function fieldOf(message: Buffer = Buffer.alloc(0), number: number): Buffer | undefined {
   const { Reader } = lazyRequire("protobufjs/minimal") as typeof import("protobufjs/minimal");
   for (const reader = Reader.create(message); reader.pos < reader.len;) {

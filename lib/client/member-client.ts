@@ -13,12 +13,12 @@ export interface MemberClientOptions {
   readonly user?: UserCredentials | undefined;
   /** Timeout for a call that begins now. */
   readonly callTimeoutMs: () => number;
-  /** See {@link MemberClient.forSnapshots}. @default false */
+  /** Whether the connection is tuned for snapshots; see {@link MemberClient.forSnapshots}. @default false */
   readonly isForSnapshots?: boolean | undefined;
 }
 
 export interface CallOptions {
-  /** `Infinity` for no limit. @default - that of the member */
+  /** Timeout of this call; `Infinity` for no limit. @default - the client's timeout */
   readonly callTimeoutMs?: number;
   /**
    * Whether the call needs a quorum.
@@ -43,8 +43,8 @@ interface Connection {
   isAbandoned: boolean;
 }
 
-/** A call that includes a login may take this many timeouts. */
-const LOGIN_PARTS = 2;
+/** Factor by which the time limit grows for a call that may have to log in first. */
+const TIMEOUTS_WITH_LOGIN = 2;
 
 /**
  * The client for one member. Each call is one attempt with a deadline, and fails with an `EndpointProblem`. After a
@@ -76,7 +76,11 @@ export class MemberClient {
     if (!this.isClosed) this.connection ??= this.open();
   }
 
-  /** @throws EndpointProblem */
+  /**
+   * Sends a request to this member, with a deadline.
+   *
+   * @throws EndpointProblem
+   */
   async call<T>(ask: MemberRequest<T>, options: CallOptions = {}): Promise<T> {
     const { callTimeoutMs = this.options.callTimeoutMs(), needsQuorum = true, isAnonymous = false } = options;
     const call = { callTimeoutMs: callTimeoutMs === Infinity ? 0 : callTimeoutMs, needsQuorum };
@@ -88,14 +92,15 @@ export class MemberClient {
         attempt(() => ask(etcd, { deadline }), call, login),
         // This timeout also covers the time before the call. The deadline of the call comes first, as its error is more
         // precise.
-        callTimeoutMs * (login === undefined ? 1 : LOGIN_PARTS) + 50,
+        callTimeoutMs * (login === undefined ? 1 : TIMEOUTS_WITH_LOGIN) + 50,
         () => timedOut(callTimeoutMs, call),
       );
     });
   }
 
   /**
-   * Renews a lease on a new stream. On an open stream, a frozen member or an expired token would not be noticed.
+   * Renews a lease on a new stream, and returns its TTL in seconds. On an open stream, a frozen member or an expired
+   * token would not be noticed.
    *
    * @throws EndpointProblem
    */
@@ -133,8 +138,8 @@ export class MemberClient {
     return new MemberClient(this.endpoint, { ...this.options, isForSnapshots: true });
   }
 
-  /** Reports that the member does not respond, so that the next call opens a new connection. */
-  suspect(): void {
+  /** Records that the member does not respond, so that the next call opens a new connection. */
+  markUnresponsive(): void {
     this.failedAt = performance.now();
     this.abandon(this.connection);
   }

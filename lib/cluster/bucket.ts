@@ -9,19 +9,18 @@ import { tarballName, tarballUrl } from "./etcd-release";
 export const ACCOUNT_ID_LENGTH = 12;
 
 /**
- * The name from the definition, or a default with the account ID, because bucket names are global. Machines ask AWS for
- * the account ID, so user data does not depend on it.
+ * Returns the bucket name from the definition, or a default with the account ID, because bucket names are global.
+ * Machines ask AWS for the account ID, so user data does not depend on it.
  */
 export function bucketName({ name, aws }: Pick<AwsCluster, "name" | "aws">, accountId: string): string {
-  return aws.bucket.name ?? ownBucketName(name, accountId, aws.region);
+  return aws.bucket.name ?? defaultBucketName(name, accountId, aws.region);
 }
 
-/** The default name of the bucket. */
-export function ownBucketName(clusterName: string, accountId: string, region: string): string {
+export function defaultBucketName(clusterName: string, accountId: string, region: string): string {
   return `etcd-${clusterName}-${accountId}-${region}`;
 }
 
-/** Release tarballs. */
+/** Key prefix of etcd's release tarballs. */
 export const RELEASE_PREFIX = "etcd/";
 
 /**
@@ -33,36 +32,36 @@ export function tarballKey({ etcd, aws }: Pick<AwsCluster, "etcd" | "aws">): str
   return `${RELEASE_PREFIX}${build}/${tarballName(etcd.release, aws.architecture)}`;
 }
 
-/** Programs for all machines. */
+/** Key prefix of the scripts and units that all instances download. */
 export const PROGRAM_PREFIX = "programs/";
 
 /** Folders with private keys. */
 export const KEY_FOLDERS = { members: "members/", clients: "clients/" } as const;
 
-/** Objects that only this member can read. */
+/** Returns the key prefix of the objects that only this member can read. */
 export function memberPrefix({ name }: Pick<Member, "name">): string {
   return `${KEY_FOLDERS.members}${name}/`;
 }
 
-/** Contains the ID of the member's data volume. */
+/** Returns the key of the object that contains the ID of the member's data volume. */
 export function dataVolumeKey(member: Pick<Member, "name">): string {
   return `${memberPrefix(member)}data-volume`;
 }
 
-/** Certificate and key of an application, which only this application can read. */
+/** Returns the key prefix of an application's certificate and private key, which only that application can read. */
 export function clientPrefix(name: string): string {
   return `${KEY_FOLDERS.clients}${name}/`;
 }
 
-/** Every member can list these keys, to find out whether the cluster already exists. */
+/** Key prefix of the members' status objects. Every member can list them, to find out whether the cluster exists. */
 export const STATUS_PREFIX = "status/";
 
-/** Objects that the member writes. */
+/** Returns the key prefix of the status objects that the member writes. */
 export function statusPrefix({ name }: Pick<Member, "name">): string {
   return `${STATUS_PREFIX}${name}/`;
 }
 
-/** Created when the member has joined the cluster with this token. */
+/** Returns the key of the object that records that the member has joined the cluster with this cluster token. */
 export function joinedKey(
   { etcd }: { readonly etcd: Pick<EtcdConfig, "initialClusterToken"> },
   member: Pick<Member, "name">,
@@ -70,12 +69,13 @@ export function joinedKey(
   return `${statusPrefix(member)}joined-${etcd.initialClusterToken}`;
 }
 
-/** How many hourly backups are kept, and for how many days one per day. */
+/** Backup retention: the number of hourly backups, and the number of days for which a daily backup is kept. */
 export const KEPT_BACKUPS = { hourly: 24, days: 30 } as const;
 
 /**
- * `etcdutl snapshot status` needs up to 400 bytes of memory per key. With more keys than this, an hourly backup is only
- * checked by its checksum, and is named after the revision at which it began.
+ * Maximum number of keys at which an hourly backup is inspected with `etcdutl snapshot status`, which needs up to 400
+ * bytes of memory per key. A larger backup is only checked by its checksum, and is named after the revision at which it
+ * began.
  */
 export const MAX_INSPECTED_KEYS = 200_000;
 
@@ -101,7 +101,7 @@ export const RESTORE_KEYS = {
 /** How often machines check for the first request of a restore. */
 export const RESTORE_POLL_SECONDS = 30;
 
-/** Objects that the member writes during a restore. */
+/** Returns the keys of the objects that the member writes during a restore. */
 export function replyKeys({ name }: Pick<Member, "name">): Record<"all" | "reply" | "database", string> {
   const all = `${RESTORE_KEYS.all}${name}/`;
   return { all, reply: `${all}reply.json`, database: `${all}db.gz` };
@@ -121,7 +121,11 @@ export interface TarballRequest {
   readonly file: string;
 }
 
-/** @throws {TypeError} if the sha256 is unknown, which the definition's rules prevent. */
+/**
+ * Returns the URL, checksum and local path of the cluster's release tarball.
+ *
+ * @throws {TypeError} if the sha256 is unknown, which the definition's rules prevent.
+ */
 export function tarballRequest({ etcd, aws }: Pick<AwsCluster, "etcd" | "aws">): TarballRequest {
   const sha256 = etcd.sha256[aws.architecture];
   if (sha256 === undefined) throw new TypeError("the definition was not validated: no SHA-256");

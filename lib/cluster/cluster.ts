@@ -9,13 +9,13 @@ export type Target = (typeof TARGETS)[number];
 
 /** A member of the cluster. */
 export interface Member {
-  /** Determines addresses and ports. It starts at 0, in the order of the definition. */
+  /** Position that determines addresses and ports. It starts at 0; existing local members keep theirs. */
   readonly index: number;
   /** `ETCD_NAME`, unique in the cluster. */
   readonly name: string;
-  /** For other members and clients: an IPv4 address, or over SSH also an IPv6 address or a DNS name. */
+  /** Address for other members and clients: IPv4, or over SSH also an IPv6 address or a DNS name. */
   readonly address: string;
-  /** Over SSH: replaces `address` for clients. */
+  /** Address that clients use instead of `address` (SSH only). */
   readonly clientAddress?: string | undefined;
   /** URL for other members, e.g. `http://10.40.0.10:2380`. */
   readonly peerUrl: string;
@@ -37,7 +37,7 @@ export interface TlsFiles {
   readonly keyFile: string;
 }
 
-/** Paths of the certificates. It does not contain keys. */
+/** TLS settings, with the paths of certificates and keys, but not their content. */
 export interface Tls {
   /** Folder of the certificates that `cdktf-etcd pki` manages; undefined if the definition has its own files. */
   readonly pkiFolder: string | undefined;
@@ -55,9 +55,11 @@ export interface Tls {
 export interface EtcdConfig {
   /** Exact release, e.g. `3.6.14`; undefined for the installed one (local target only). */
   readonly release: string | undefined;
+  /** Whether {@link release} is this package's default, which an update can raise to a newer patch. */
+  readonly isDefaultRelease: boolean;
   /** sha256 of the release tarball for each architecture. */
   readonly sha256: Readonly<Partial<Record<Architecture, string>>>;
-  /** The tarball is `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`. */
+  /** Base URL of tarballs: `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`. */
   readonly downloadBaseUrl: string;
   readonly initialClusterToken: string;
   /** Hourly backups; undefined if they are turned off. Local members ignore it. */
@@ -87,7 +89,7 @@ interface ClusterOf<M extends Member> {
   readonly name: string;
   /** @internal The value of `--stack` that selects the cluster, if it is in a stack of the user. */
   readonly stackOption?: string | undefined;
-  /** @internal Set if it was read from a stack's folder. */
+  /** @internal What synthesis recorded about the cluster, if it was read from a stack's folder. */
   readonly stack?: OwnStack | undefined;
   readonly members: readonly M[];
   /** Learners that were added by hand, and that `verify` accepts. */
@@ -115,11 +117,11 @@ export interface AwsCluster extends ClusterOf<AwsMember> {
 
 /** What synthesis records about a cluster in the user's own stack. */
 export interface OwnStack {
-  /** Name of its Terraform output. */
+  /** Name of the cluster's Terraform output. */
   readonly output: string;
   /** The applications whose certificates the deploy uploads. */
   readonly clients: readonly string[];
-  /** Terraform addresses of its resources, without keys. */
+  /** Terraform addresses of the cluster's resources, without instance keys. */
   readonly resources: readonly string[];
   /** Number of missing and unusable certificates. The synthesized configuration depends on them. */
   readonly certificateProblems: number;
@@ -127,13 +129,13 @@ export interface OwnStack {
 
 /** An existing machine for a member. */
 export interface SshMachine extends Pick<Member, "name" | "address" | "clientAddress"> {
-  /** Undefined if `ssh` connects to the address. */
+  /** Host that `ssh` connects to; undefined to use `address`. */
   readonly sshHost?: string | undefined;
-  /** Undefined if it is in the user's known hosts. */
+  /** The machine's public host key; undefined to use the user's known hosts. */
   readonly hostKey?: string | undefined;
 }
 
-/** What is undefined comes from the user's SSH configuration. */
+/** User and port for SSH. Undefined values come from the user's SSH configuration. */
 export interface SshLogin {
   readonly user?: string | undefined;
   readonly port?: number | undefined;
@@ -189,11 +191,11 @@ export interface Aws extends Immutable<Omit<ParsedAws, ResolvedKeys>> {
     readonly isDefault: boolean;
   };
   readonly dataVolume: Readonly<Omit<ParsedAws["dataVolume"], "size"> & { sizeGiB: number }>;
-  /** Undefined for a file in the project's folder. */
+  /** Location of Terraform's state in S3; undefined for a file in the project's folder. */
   readonly state: AwsState | undefined;
 }
 
-/** Additions to cloud-init, with its names for the keys. */
+/** Additions to the members' cloud-config. The keys have the same names as in cloud-init. */
 export type CloudInit = Aws["cloudInit"];
 
 /** Terraform's state in S3. */
@@ -230,7 +232,7 @@ export function tlsFilesOf(files: TlsFiles, memberName: string): TlsFiles {
   return { caFile: fill(files.caFile), certFile: fill(files.certFile), keyFile: fill(files.keyFile) };
 }
 
-/** Two clusters can have the same name, so only both values identify one. */
+/** The name and target that identify a cluster. Clusters on different targets can have the same name. */
 export type ClusterIdentity = Pick<Cluster, "name" | "target">;
 
 /** Name of the stack and of its folder. */

@@ -28,11 +28,11 @@ export type * from "./definition-aws";
  */
 
 const port = integer({ min: 1, max: 65535 });
-/** etcd does not run as root. */
+// etcd does not run as root.
 const unprivilegedPort = integer({ min: 1024, max: 65535 });
 
 /**
- * More members make writes slower without a benefit.
+ * Allowed cluster sizes. More members make writes slower without a benefit.
  * https://etcd.io/docs/v3.6/faq/#what-is-maximum-cluster-size
  */
 const MEMBER_COUNTS: readonly number[] = [1, 2, 3, 4, 5, 6, 7];
@@ -55,13 +55,13 @@ const sha256 = text(
   "copy it from the release's SHA256SUMS file",
 );
 
-/** Cannot be mistaken for an option of `ssh`. */
+/** Matches a host name or address that cannot be mistaken for an option of `ssh`. */
 export const SSH_HOST = /^\w[\w.:-]*$/;
 export const SSH_USER = /^\w[\w.@-]*$/;
-/** Terraform's keys end with a line break. */
+/** Matches a public SSH host key. A final line break is allowed, because keys from Terraform have one. */
 export const HOST_KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [A-Za-z0-9+/]+=*(?: .*)?\n?$/;
 
-/** Needs no quotes in scripts and units. */
+/** Matches an absolute path that needs no quotes in scripts and units. */
 const PLAIN_FOLDER = /^(?:\/\w[\w.-]*)+\/?$/;
 /** Folders that the system uses, empties or hides from etcd, and those that programs share. */
 const SYSTEM_FOLDER =
@@ -82,7 +82,7 @@ const memberKeys = keys({
   /**
    * Address for other members and clients. Required for the target `ssh`: an IP address or a DNS name. On AWS, it must
    * be an IPv4 address in a subnet.
-   * @default - on AWS, the subnet's 11th address (`.10` in a /24), and then the following ones
+   * @default - on AWS, the subnet's 11th address (the 5th in a /27 or /28), and then the following ones
    */
   address: memberAddress.optional(),
   /** For the target `ssh`: IP address or DNS name for clients, if they use a different network. @default - `address` */

@@ -12,20 +12,21 @@ export interface Release {
 }
 
 /**
- * The keys of `lines` in etcd-releases.json. They are repeated here because types of the npm package must not import
- * JSON: that needs the compiler option `resolveJsonModule` in the user's project.
+ * A known minor version of etcd. These are the keys of `lines` in etcd-releases.json. They are repeated here because
+ * types of the npm package must not import JSON: that needs the compiler option `resolveJsonModule` in the user's
+ * project.
  */
 export type ReleaseLine = "3.5" | "3.6" | "3.7";
 
-/** One minor version of etcd. */
+/** Upgrade requirements of one minor version of etcd. */
 export interface LineSupport {
-  /** Oldest release that can be upgraded to the next line. */
+  /** Oldest release that can be upgraded to the next minor version. */
   readonly leaveFrom?: string;
   /** URL with the reason for `leaveFrom`. */
   readonly source: string;
 }
 
-/** Checked on 2026-11-22. */
+/** Upgrade requirements by minor version. Checked on 2026-11-22. */
 export const LINE_SUPPORT: Readonly<Record<ReleaseLine, LineSupport>> = table.lines;
 
 /** Known minor versions, oldest first. Newer ones are treated like the newest of these. */
@@ -33,7 +34,7 @@ export const RELEASE_LINES: ReleaseLine[] = (
   Object.keys(table.lines) as (keyof typeof table.lines)[]
 ).toReversed();
 
-/** Older releases are not maintained: https://etcd.io/blog/2026/june-patch-release/ */
+/** Lower limit for `etcd.release`. Older releases are not maintained: https://etcd.io/blog/2026/june-patch-release/ */
 export const OLDEST_SUPPORTED_RELEASE = "3.5.0";
 
 /** Official download URL. */
@@ -41,7 +42,8 @@ export const DEFAULT_DOWNLOAD_BASE_URL = "https://github.com/etcd-io/etcd/releas
 
 const NUMBER = "(0|[1-9]\\d*)";
 export const RELEASE = new RegExp(`^${NUMBER}\\.${NUMBER}\\.${NUMBER}$`);
-const LINE = new RegExp(`^${NUMBER}\\.${NUMBER}$`);
+/** Matches a minor version, such as `3.6`. */
+export const LINE = new RegExp(`^${NUMBER}\\.${NUMBER}$`);
 
 const PINNED: Readonly<Record<string, Readonly<Record<Architecture, string>>>> = table.releases;
 
@@ -55,7 +57,7 @@ export function parseRelease(text: string): Release | undefined {
 
 /** The version that a member reports. */
 export interface ReportedVersion {
-  /** Without a suffix. */
+  /** Release number without a suffix, e.g. `3.7.0` for `3.7.0-rc.0`. */
   readonly release: string;
   readonly isPreRelease: boolean;
 }
@@ -69,7 +71,7 @@ export function parseVersion(text: string): ReportedVersion | undefined {
 }
 
 /**
- * Like {@link parseRelease}, but also accepts a minor version (`3.6`) as its newest patch release.
+ * Parses a release (`3.6.14`) or a minor version (`3.6`), which counts as newer than all of its patch releases.
  *
  * @throws TypeError for anything else. Callers must validate the text before.
  */
@@ -82,18 +84,19 @@ export function parseReleaseOrLine(text: string): Release {
 }
 
 /**
- * Negative when `a` is older than `b`, zero when they are the same; for `Array.sort`.
+ * Compares two releases for `Array.sort`: negative if `a` is older than `b`, zero if they are the same.
  *
  * @throws TypeError when either is not a release or a line.
  */
 export function compareReleases(a: string, b: string): number {
-  const [left, right] = [parseReleaseOrLine(a), parseReleaseOrLine(b)];
+  const left = parseReleaseOrLine(a);
+  const right = parseReleaseOrLine(b);
   const difference = left.major - right.major || left.minor - right.minor;
   if (difference !== 0 || left.patch === right.patch) return difference;
   return left.patch < right.patch ? -1 : 1;
 }
 
-/** The line of a release, the newest known one for a newer release; undefined when it is older than 3.5. */
+/** Returns the minor version of a release, capped at the newest known one; undefined for a release before 3.5. */
 export function releaseLine(release: string): ReleaseLine | undefined {
   const exact = RELEASE_LINES.find((line) => line === minorVersion(release));
   if (exact !== undefined) return exact;
@@ -145,12 +148,13 @@ export function releaseChangeProblem(from: string, to: string): Diagnostic | und
   };
 }
 
-/** First release from which a running cluster can return: https://etcd.io/docs/v3.7/downgrades/ */
+/** First release from which a running cluster can be downgraded: https://etcd.io/docs/v3.7/downgrades/ */
 const OLDEST_WITH_DOWNGRADE = "3.6.0";
 
 /** Whether a running cluster can return to the previous minor version. */
 export function canDowngrade(from: string, to: string): boolean {
-  const [current, previous] = [parseReleaseOrLine(from), parseReleaseOrLine(to)];
+  const current = parseReleaseOrLine(from);
+  const previous = parseReleaseOrLine(to);
   return (
     compareReleases(from, OLDEST_WITH_DOWNGRADE) >= 0 &&
     current.major === previous.major &&
@@ -165,7 +169,8 @@ export function canDowngrade(from: string, to: string): boolean {
  * @throws TypeError when either is not a release
  */
 export function releasesBetween(from: string, to: string): string[] {
-  const [current, next] = [parseReleaseOrLine(from), parseReleaseOrLine(to)];
+  const current = parseReleaseOrLine(from);
+  const next = parseReleaseOrLine(to);
   if (next.major !== current.major) return [];
   return Array.from({ length: Math.max(0, next.minor - current.minor) }, (_, index) => index)
     .filter((index) => index > 0 || !canLeaveLine(from))
@@ -179,7 +184,7 @@ function canLeaveLine(release: string): boolean {
   return compareReleases(release, lineSupport(release).leaveFrom ?? "0.0") >= 0;
 }
 
-/** Empty for a minor version that this package does not know. */
+/** Returns the upgrade requirements of the release's minor version; empty if this package does not know it. */
 function lineSupport(release: string): Partial<LineSupport> {
   const line = minorVersion(release);
   return Object.hasOwn(LINE_SUPPORT, line) ? LINE_SUPPORT[line as ReleaseLine] : {};
@@ -196,7 +201,7 @@ export function tarballName(release: string, architecture: Architecture): string
 }
 
 /**
- * Where a release's tarball is fetched.
+ * Returns the download URL of a release's tarball.
  *
  * @param downloadBaseUrl mirror, with or without a slash at its end
  */
@@ -208,12 +213,12 @@ export function tarballUrl(
   return `${downloadBaseUrl.replace(/\/+$/, "")}/v${release}/${tarballName(release, architecture)}`;
 }
 
-/** Where the SHA-256 checksums of all files of a release are published. */
+/** Returns the URL of a release's `SHA256SUMS` file. */
 export function checksumsUrl(release: string, downloadBaseUrl: string = DEFAULT_DOWNLOAD_BASE_URL): string {
   return `${downloadBaseUrl.replace(/\/+$/, "")}/v${release}/SHA256SUMS`;
 }
 
-/** Undefined for a line without a pinned release. */
+/** Returns the newest release of a minor version (`3.6`) whose checksums are in this package, if any. */
 export function newestPinned(line: string): string | undefined {
   return PINNED_RELEASES.find((release) => minorVersion(release) === line);
 }
@@ -224,7 +229,7 @@ function defaultRelease(): string {
   return newest;
 }
 
-/** How to use a release that is not pinned: the lines for the definition, with a placeholder for each checksum. */
+/** Returns advice for a release without known checksums: the YAML to add, with a placeholder for each checksum. */
 export function pinningAdvice(
   release: string,
   architectures: readonly Architecture[],
@@ -232,6 +237,8 @@ export function pinningAdvice(
 ): string {
   const line = releaseLine(release);
   const pinned = line === undefined ? undefined : newestPinned(line);
+  // An older release may have the flaw that the user wants to fix.
+  const isNewer = pinned !== undefined && compareReleases(pinned, release) > 0;
   return [
     `add its SHA-256 checksum, published in ${checksumsUrl(release, downloadBaseUrl)}:`,
     "  etcd:",
@@ -240,7 +247,7 @@ export function pinningAdvice(
     ...architectures.map(
       (architecture) => `      ${architecture}: <sha256 of ${tarballName(release, architecture)}>`,
     ),
-    ...(pinned === undefined ? [] : [`or set etcd.release to ${pinned}, whose checksums are included`]),
+    ...(isNewer ? [`or set etcd.release to ${pinned}, whose checksums are included`] : []),
   ].join("\n");
 }
 

@@ -13,14 +13,14 @@ import {
 } from "./ipv4";
 
 const DEFAULT_VPC_CIDR = "10.40.0.0/16";
-/** https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html */
+// https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html
 const SMALLEST_SUBNET_PREFIX = 28;
 
 const DEFAULT_ZONES = ["a", "b", "c"];
 
 /**
- * Regions in which new accounts do not have the zones a, b and c. Zones also differ by account, so the plan checks
- * them; see `lib/constructs/plan-checks/zone-checks.ts`.
+ * Default zones of the regions in which new accounts do not have the zones a, b and c. Zones also differ by account, so
+ * the plan checks them; see `lib/constructs/plan-checks/zone-checks.ts`.
  * @see https://github.com/aws-cloudformation/cfn-lint/pull/1447 (`aws ec2 describe-availability-zones` in each region)
  * @see https://github.com/eksctl-io/eksctl/pull/3920 (cn-north-1)
  */
@@ -30,9 +30,9 @@ const OTHER_ZONES: Readonly<Record<string, readonly string[]>> = {
   "cn-north-1": ["a", "b", "d"],
 };
 
-/** `.10` of a /24: not reserved by AWS, and easy to recognize. */
+/** Offset of the first default address in a subnet. `.10` is not reserved by AWS, and is easy to recognize. */
 const FIRST_HOST = 10;
-/** A /28 has 11 usable addresses from `.4` on. */
+/** Offset of the first default address in a /27 or /28. A /28 has 11 usable addresses from `.4` on. */
 const FIRST_HOST_OF_A_SMALL_SUBNET = 4;
 
 export interface NamedMember {
@@ -40,7 +40,7 @@ export interface NamedMember {
   readonly address: string | undefined;
 }
 
-/** Members with names, even if the definition has only their number. */
+/** Returns the members' names and addresses. If the definition has only a count, they are `etcd-0`, `etcd-1`, … */
 export function namedMembers({ members }: Pick<ParsedDefinition, "members">): NamedMember[] {
   if (typeof members !== "number") return members.map(({ name, address }) => ({ name, address }));
   return Array.from({ length: members }, (_, index) => ({ name: `etcd-${index}`, address: undefined }));
@@ -51,7 +51,10 @@ export function newVpcCidr(aws: ParsedAws): string | undefined {
   return aws.network.vpcId === undefined ? (aws.network.cidr ?? DEFAULT_VPC_CIDR) : undefined;
 }
 
-/** No route leads into a new VPC, so the check after a deploy needs Session Manager there. */
+/**
+ * Whether Session Manager is enabled. It is by default in a new VPC, because the check after a deploy has no other
+ * route into it.
+ */
 export const usesSessionManager = ({ sessionManager, network }: ParsedAws): boolean =>
   sessionManager ?? network.vpcId === undefined;
 
@@ -89,7 +92,7 @@ export interface PlacedMember extends NamedMember {
   readonly resolvedAddress: string;
 }
 
-/** Members with subnets and addresses. Those without an address use the subnets in turn. */
+/** Assigns a subnet and an address to each member. Members without an address use the subnets in turn. */
 export function placedMembers(definition: ParsedDefinition, aws: ParsedAws): PlacedMember[] {
   const subnets = awsSubnets(aws);
   return namedMembers(definition).flatMap((member, index) => {
@@ -108,7 +111,8 @@ export function placedMembers(definition: ParsedDefinition, aws: ParsedAws): Pla
 }
 
 function isInSubnet(text: string | undefined, { cidr }: AwsSubnet): boolean {
-  const [range, address] = [parseCidr(cidr), parseIpv4(text ?? "")];
+  const range = parseCidr(cidr);
+  const address = parseIpv4(text ?? "");
   return range.ok && address.ok && contains(range.value, address.value);
 }
 
@@ -160,7 +164,8 @@ export function localPorts(definition: ParsedDefinition, index: number): Listene
 export type MemberIndex = Pick<Member, "name" | "index">;
 
 /**
- * Members keep their ports when others are added or removed. A new name is a new member, with ports of its own.
+ * Returns each local member's index, which determines its ports. Members keep their index when others are added or
+ * removed. A new name gets the lowest unused index.
  *
  * @param known the members until now
  */
@@ -177,7 +182,7 @@ export function localIndexes(names: readonly string[], known: readonly MemberInd
   });
 }
 
-/** @returns undefined for an odd number of members */
+/** Returns a warning if the number of members is even. */
 export function evenCountWarning({ name, members: { length } }: Cluster): string | undefined {
   if (length % 2 === 1) return undefined;
   const risk =
@@ -187,7 +192,10 @@ export function evenCountWarning({ name, members: { length } }: Cluster): string
   return `${name} has ${length} members: ${risk}. Add a member when you can`;
 }
 
-/** @returns undefined if the quorum survives the failure of any availability zone, or not even that of a member */
+/**
+ * Returns a warning if the failure of one availability zone would lose the quorum. Clusters that cannot tolerate the
+ * failure of any member get no warning.
+ */
 export function zoneWarning({ members }: AwsCluster): string | undefined {
   const zones = members.map(({ subnet }) => subnet.availabilityZone);
   const critical = zones.find(

@@ -11,8 +11,10 @@ const outputsSchema = z.object({
   schemaVersion: z.literal(2),
   name: z.string(),
   target: z.enum(TARGETS),
-  /** Absent if the definition does not set it. */
+  /** The etcd release to install. Absent for a local cluster without `etcd.release`. */
   release: z.string().optional(),
+  /** True if `release` is the package's default. Members may then run any patch of its minor version. */
+  isDefaultRelease: z.boolean().optional(),
   members: z.array(
     z.object({
       name: z.string(),
@@ -22,7 +24,7 @@ const outputsSchema = z.object({
       address: z.string(),
       sshHost: z.string().regex(SSH_HOST).optional(),
       hostKey: z.string().regex(HOST_KEY).optional(),
-      /** Absent on the local target. */
+      /** The member's AWS resources. Absent on other targets. */
       aws: z
         .object({
           instanceId: z.string(),
@@ -31,9 +33,9 @@ const outputsSchema = z.object({
           availabilityZone: z.string(),
           /** Terraform address of the instance. */
           resource: z.string().optional(),
-          /** Those of the instance, by key of the definition. Absent for the check at the end of a deploy. */
+          /** The instance's current settings, by key of the definition. Absent for the check at the end of a deploy. */
           settings: z.record(z.string(), z.string()).optional(),
-          /** Those of a new instance. Absent for the check at the end of a deploy. */
+          /** Settings that a new instance would get. Absent for the check at the end of a deploy. */
           definedSettings: z.record(z.string(), z.string()).optional(),
           /** When the root volume was created from the AMI. Absent for the check at the end of a deploy. */
           installedAt: z.string().optional(),
@@ -42,17 +44,17 @@ const outputsSchema = z.object({
     }),
   ),
   learners: z.array(z.string()),
-  /** Only on the target ssh. */
+  /** SSH login, only on the target ssh. */
   ssh: z.object({ user: z.string().regex(SSH_USER).optional(), port: z.number().optional() }).optional(),
   /** PEM files on the operator's machine, absolute or relative to the project. Absent for plain HTTP. */
   tls: z.object({ caFile: z.string(), certFile: z.string(), keyFile: z.string() }).optional(),
-  /** Absent on the local target. */
+  /** The cluster's AWS resources. Absent on other targets. */
   aws: z
     .object({
       region: z.string(),
       vpcId: z.string(),
       subnetIds: z.array(z.string()),
-      /** In an existing VPC, only those in the definition. */
+      /** Route table IDs. In an existing VPC, only those in the definition. */
       routeTableIds: z.array(z.string()),
       securityGroupId: z.string(),
       bucket: z.string(),
@@ -69,7 +71,7 @@ export type MemberOutput = ClusterOutputs["members"][number];
 
 /** IDs that are only known after the deploy. */
 export interface AwsOutputs extends NonNullable<ClusterOutputs["aws"]> {
-  /** By member name. */
+  /** Each member's AWS resources, by member name. */
   readonly members: ReadonlyMap<string, NonNullable<MemberOutput["aws"]>>;
 }
 
@@ -83,6 +85,7 @@ export function outputsOf(cluster: Cluster, aws?: AwsOutputs): ClusterOutputs {
     name: cluster.name,
     target: cluster.target,
     ...(cluster.etcd.release === undefined ? {} : { release: cluster.etcd.release }),
+    ...(cluster.etcd.isDefaultRelease && { isDefaultRelease: true }),
     members: cluster.members.map(({ name, peerUrl, clientUrl, address }, index) => {
       const { sshHost = address, hostKey } = cluster.target === "ssh" ? cluster.members[index]! : {};
       const ofAws = aws?.members.get(name);

@@ -114,9 +114,11 @@ function member(
 function resolveEtcdConfig({ name, etcd }: ParsedDefinition, release: string | undefined): EtcdConfig {
   const checksum = (architecture: "amd64" | "arm64") =>
     etcd.sha256?.[architecture] ?? (release === undefined ? undefined : pinnedSha256(release, architecture));
-  const [amd64, arm64] = [checksum("amd64"), checksum("arm64")];
+  const amd64 = checksum("amd64");
+  const arm64 = checksum("arm64");
   return {
     release,
+    isDefaultRelease: release !== etcd.release,
     sha256: { ...(amd64 === undefined ? {} : { amd64 }), ...(arm64 === undefined ? {} : { arm64 }) },
     downloadBaseUrl: etcd.downloadBaseUrl.replace(/\/+$/, ""),
     initialClusterToken: etcd.initialClusterToken ?? name,
@@ -161,12 +163,16 @@ export function resolveCloudInit(...parts: readonly CloudInit[]): CloudInit {
 }
 
 /**
- * `ec2messages` is not needed since version 3.3.40.0 of the agent, and not available in new regions.
+ * AWS services for which Session Manager needs interface endpoints. `ec2messages` is not needed since version 3.3.40.0
+ * of the agent, and not available in new regions.
  * @see https://docs.aws.amazon.com/systems-manager/latest/userguide/systems-manager-setting-up-messageAPIs.html
  */
 const SESSION_MANAGER_SERVICES = ["ssm", "ssmmessages"] as const;
 
-/** There is only one NAT gateway. If Session Manager used it, the loss of its zone would cut off all members. */
+/**
+ * Returns the AWS services that get interface endpoints. Session Manager gets them even with a NAT gateway: there is
+ * only one gateway, so the loss of its zone would cut off all members.
+ */
 function interfaceEndpoints(aws: ParsedAws): string[] {
   const { network } = aws;
   const isPrivate = network.vpcId === undefined && network.internet !== "public";

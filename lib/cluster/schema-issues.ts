@@ -3,7 +3,7 @@ import { distance } from "fastest-levenshtein";
 import type { z } from "zod";
 import { quote } from "../common/messages";
 import { etcdNames, SETTING_KEYS } from "./settings";
-import { comparable, DERIVED_FLAG, isDerivedFlag, UNSUPPORTED_FLAG } from "./settings/left-out";
+import { normalizeKey, DERIVED_FLAG, isDerivedFlag, UNSUPPORTED_FLAG } from "./settings/left-out";
 
 export type Path = readonly PropertyKey[];
 type ZodIssue = z.core.$ZodIssue;
@@ -11,7 +11,7 @@ type ZodIssue = z.core.$ZodIssue;
 /** An issue with the path of its key. `yaml.ts` adds the line. */
 export interface PlacedIssue {
   readonly path: Path;
-  /** The issue is about the key itself (an unknown one), not about its value. */
+  /** Whether the issue is about the key itself (an unknown one), not about its value. */
   readonly atKey: boolean;
   readonly message: string;
   readonly remedy?: string | undefined;
@@ -55,7 +55,10 @@ function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: P
   return at(message);
 }
 
-/** A union reports only the alternative that has the right type, but invalid keys. */
+/**
+ * Returns the issues nested in an invalid record key or union. For a union, they come from the alternative that has the
+ * right type, but invalid keys.
+ */
 function causesOf(zodIssue: ZodIssue): readonly ZodIssue[] | undefined {
   if (zodIssue.code === "invalid_key") return zodIssue.issues;
   if (zodIssue.code !== "invalid_union") return undefined;
@@ -64,7 +67,7 @@ function causesOf(zodIssue: ZodIssue): readonly ZodIssue[] | undefined {
   );
 }
 
-/** Quotes only help if the text is valid at this place. */
+/** Returns advice for a number or boolean where text is expected. It suggests quotes only if they make it valid. */
 function adviceForText(schema: z.ZodType, path: Path, text: string): string | undefined {
   const input = path.reduceRight<unknown>(
     (inner, key) => (typeof key === "number" ? [inner] : { [key]: inner }),
@@ -96,10 +99,10 @@ export interface JsonSchema {
   readonly anyOf?: readonly JsonSchema[];
 }
 
-/** Longer lists of valid keys are not shown. */
+/** Maximum number of valid keys that an error lists. Longer lists are not shown. */
 const MAX_LISTED = 12;
 
-/** Valid keys by place, e.g. `etcd.settings`. */
+/** Valid keys by the path of their mapping, e.g. `etcd.settings`. */
 export const VALID_KEYS: ReadonlyMap<string, readonly string[]> = new Map(keysByPlace(jsonSchema));
 
 /** What is wrong with an unknown key at `place`, and what to write instead. */
@@ -130,7 +133,7 @@ export function describeUnknownKey(
 
 function nearestKey(key: string, known: readonly string[]): string | undefined {
   const [nearest] = known
-    .map((candidate) => ({ candidate, difference: distance(comparable(key), comparable(candidate)) }))
+    .map((candidate) => ({ candidate, difference: distance(normalizeKey(key), normalizeKey(candidate)) }))
     .toSorted((a, b) => a.difference - b.difference);
   if (nearest === undefined) return undefined;
 
@@ -147,7 +150,7 @@ function similarKey(key: string, known: readonly string[], valid: typeof VALID_K
   if (home !== undefined) return `it belongs under ${home}`;
 
   const setting = SETTING_KEYS.find((name) =>
-    etcdNames(name).some((etcdName) => comparable(etcdName) === comparable(key)),
+    etcdNames(name).some((etcdName) => normalizeKey(etcdName) === normalizeKey(key)),
   );
   return setting && `did you mean etcd.settings.${setting}?`;
 }
@@ -164,7 +167,7 @@ function* keysByPlace(schema: JsonSchema, place = ""): Iterable<[place: string, 
 
 const PLAIN_KEY = /^[A-Za-z_$][\w$-]*$/;
 
-/** `members[1].name`; keys that are not plain words are quoted: `aws.tags["cost center"]`. */
+/** Formats a path like `members[1].name`. Keys that are not plain words are quoted: `aws.tags["cost center"]`. */
 export function formatPath(path: Path): string {
   return path.reduce<string>((text, key) => {
     if (typeof key === "number") return `${text}[${key}]`;

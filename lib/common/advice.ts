@@ -1,6 +1,6 @@
 /**
- * Commands in advice. Without the options of this run, they could act on a different cluster. Advice is written in all
- * layers, so the options are kept in the asynchronous context, and not passed down.
+ * Builds the commands that errors and warnings suggest. Without the options of this run, they could act on a different
+ * cluster. Advice is written in all layers, so the options are kept in the asynchronous context, and not passed down.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { basename } from "node:path";
@@ -11,13 +11,13 @@ export const DEFAULT_DEFINITION_FILE = "cluster.yaml";
 const CLUSTER_OPTIONS = ["cluster", "stack"] as const;
 const LOGIN_OPTIONS = ["client", "cacert", "cert", "key", "user"] as const;
 const ALL_OPTIONS = ["endpoints", ...CLUSTER_OPTIONS, "outputsFile", "via", ...LOGIN_OPTIONS] as const;
-/** These commands also accept the options of a connection. Only `etcdctl` has `--client`. */
+/** Commands that accept connection options, such as `--endpoints`. Only `etcdctl` has `--client`. */
 const CLIENT_COMMANDS = ["etcdctl", "defrag", "grant", "status", "verify"];
 
 /** The options that select a cluster, and how to connect to it. */
 export type ClusterSelector = { readonly [Name in (typeof ALL_OPTIONS)[number]]?: string | undefined };
 
-/** For commands that must not log in as the user of this run. */
+/** Removes this run's credentials from a suggested command, so that it connects as the operator. */
 export const AS_OPERATOR: ClusterSelector = {
   client: undefined,
   cert: undefined,
@@ -25,48 +25,60 @@ export const AS_OPERATOR: ClusterSelector = {
   user: undefined,
 };
 
-/** What advice needs to know about this run. */
+/** The options and state of the running command, from which suggested commands are built. */
 export interface RunContext extends ClusterSelector {
   /** How the user's shell starts this CLI. @default "cdktf-etcd" */
   readonly program?: string | undefined;
-  /** The cluster is known only from its outputs. The definition is missing, or is that of a different cluster. */
+  /**
+   * Whether the cluster is known only from its outputs. The definition is missing, or is that of a different cluster.
+   */
   readonly lacksDefinition?: boolean;
-  /** Name the definition even if it is `cluster.yaml`, for a shell whose variables are not known. */
+  /** Whether suggested commands have `--cluster` even for `cluster.yaml`, for a shell whose variables are not known. */
   readonly isExplicit?: boolean;
-  /** The last line after Ctrl-C. */
+  /** Advice on how to continue, printed as the last line after Ctrl-C. */
   afterInterruption?: string | undefined;
 }
 
-/** For commands in Terraform's state, which must be the same for `up` and for `cdktf`, and in every shell. */
+/**
+ * Makes a suggested command independent of this run's shell and credentials. Commands in Terraform's state must be the
+ * same for `up` and for `cdktf`, and in every shell.
+ */
 export const IN_ANY_SHELL: RunContext = { ...AS_OPERATOR, program: undefined, isExplicit: true };
 
 const runContexts = new AsyncLocalStorage<RunContext>();
 
-/** Runs a command of the CLI, or a public operation. */
+/** Runs a CLI command or a public operation, so that the commands it suggests include `options`. */
 export function withSelector<T>(options: RunContext, run: (context: RunContext) => T): T {
   const context = { ...options };
   return runContexts.run(context, run, context);
 }
 
-/** For a library that applications also call outside of a run. */
+/**
+ * Calls `run` with `options` for suggested commands, unless a run has already set its own. Applications also call the
+ * library outside of a run.
+ */
 export const withDefaultSelector = <T>(options: ClusterSelector, run: () => T): T =>
   runContexts.run(runContexts.getStore() ?? options, run);
 
-/** False for a list of endpoints. Then, commands like `up` and `logs` would act on a different cluster. */
+/**
+ * Whether a run is active and does not select its cluster by a list of endpoints. Otherwise, suggested commands like
+ * `up` and `logs` would act on a different cluster.
+ */
 export function hasDefinition(): boolean {
   const selector = runContexts.getStore();
   return selector !== undefined && selector.endpoints === undefined;
 }
 
-/** Records where this run has found its cluster, or how far it has got. */
+/** Updates the context of this run, e.g. with where it found its cluster, or with the advice after Ctrl-C. */
 export function addToRunContext(found: RunContext): void {
   Object.assign(runContexts.getStore() ?? {}, found);
 }
 
 /**
- * A command for the cluster of this run. Do not keep it in a module's constant.
+ * Returns a command line to suggest, with the options that select this run's cluster. Do not keep it in a module's
+ * constant.
  *
- * @param words quoted for a shell. For `up`, they must include all its options.
+ * @param words the subcommand and its arguments, quoted for a shell. For `up`, they must include all its options.
  * @param instead replaces options of this run; an empty value omits one
  */
 export function commandFor(words: string, instead: RunContext = {}): string {
@@ -87,7 +99,7 @@ export function commandFor(words: string, instead: RunContext = {}): string {
   return [program, name, ...(name === "etcdctl" ? [...options, ...rest] : [...rest, ...options])].join(" ");
 }
 
-/** {@link commandFor} in backquotes, for use in a sentence. */
+/** Returns the command of {@link commandFor} in backquotes, for use in a sentence. */
 export function quotedCommand(words: string, instead: ClusterSelector = {}): string {
   const { stack } = { ...runContexts.getStore(), ...instead };
   const condition = stack !== undefined && words.startsWith("down") ? " without the EtcdCluster" : "";
@@ -124,6 +136,9 @@ function clusterOption(isClient: boolean, selector: RunContext): string | undefi
   return cluster ?? (isNeeded ? file : undefined);
 }
 
-/** The backup comes before the edit, because `backup take` may be unable to connect with the new definition. */
-export const changeByRestore = (edit: string): string =>
+/**
+ * Returns advice on how to apply `edit` through a backup and a restore. The backup comes before the edit, because
+ * `backup take` may be unable to connect with the new definition.
+ */
+export const changeByRestoreAdvice = (edit: string): string =>
   `stop the clients, run ${quotedCommand("backup take")}, ${edit}, and run ${quotedCommand("restore --from NAME")} with the name of that backup`;

@@ -3,12 +3,12 @@
  * with its stack trace.
  */
 
-/** How far a command got: `certificates` are only those in the project, `cluster` is everything else. */
+/** What a command may have changed. `certificates` are only those in the project; `cluster` is anything else. */
 export type Changed = "nothing" | "certificates" | "cluster";
 
 /** Base class of all errors that are not bugs. */
 export abstract class CdktfEtcdError extends Error {
-  /** For programs. It does not change between versions. */
+  /** Identifies the type of error. It does not change between versions. */
   abstract readonly code: string;
   /** How to fix the problem. */
   readonly remedy: string | undefined;
@@ -38,16 +38,16 @@ export interface ValidationIssue {
   readonly remedy?: string | undefined;
   /** File of the definition; undefined for props of a construct. */
   readonly file?: string | undefined;
-  /** 1-based. */
+  /** Line in the file, starting at 1. */
   readonly line?: number | undefined;
-  /** 1-based. */
+  /** Column in the line, starting at 1. */
   readonly column?: number | undefined;
 }
 
 /** An invalid cluster definition, with all errors in it. */
 export class DefinitionError extends CdktfEtcdError {
   readonly code = "ERR_DEFINITION";
-  /** At least one. */
+  /** The errors; never empty. */
   readonly issues: readonly ValidationIssue[];
 
   constructor(issues: readonly ValidationIssue[]) {
@@ -92,8 +92,8 @@ export class ExternalError extends CdktfEtcdError {
   readonly code = "ERR_EXTERNAL";
 }
 
-/** For reading something that may be missing or invalid, if the reason does not matter. */
-export function orUndefined<T>(read: () => T): T | undefined {
+/** Returns the result of `read`, or undefined if it throws. Use it where the reason does not matter. */
+export function tryOrUndefined<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch {
@@ -101,7 +101,10 @@ export function orUndefined<T>(read: () => T): T | undefined {
   }
 }
 
-/** One line per error. It starts with `file:line:column`, so that editors and CI systems can link to it. */
+/**
+ * Formats the errors of a definition, with their remedies. Each starts with `file:line:column`, so that editors and CI
+ * systems can link to it.
+ */
 export function formatIssues(issues: readonly ValidationIssue[]): string {
   return issues.map(formatIssue).join("\n");
 }

@@ -1,5 +1,5 @@
 import { linkSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { ExternalError, orUndefined } from "./errors";
+import { ExternalError, tryOrUndefined } from "./errors";
 import { startTimeOf } from "./process-identity";
 
 const ATTEMPTS = 4;
@@ -35,4 +35,4 @@ export function tryLock(lockFile: string): number | undefined {
 }
 
 const readHolder = (lockFile: string): string | undefined =>
-  orUndefined(() => readFileSync(lockFile, "utf8"));
+  tryOrUndefined(() => readFileSync(lockFile, "utf8"));

@@ -1,6 +1,10 @@
-import { ExternalError, orUndefined } from "./errors";
+import { ExternalError, tryOrUndefined } from "./errors";
 
-/** @throws {ExternalError} if `text` is not JSON */
+/**
+ * Parses JSON. The error names `origin`, and never quotes the text.
+ *
+ * @throws {ExternalError} if `text` is not JSON
+ */
 export function parseJson(text: string, origin: string, remedy: string): unknown {
   try {
     return JSON.parse(text);
@@ -11,5 +15,5 @@ export function parseJson(text: string, origin: string, remedy: string): unknown
   }
 }
 
-/** @returns undefined if `text` is not JSON */
-export const jsonIn = (text: string): unknown => orUndefined<unknown>(() => JSON.parse(text));
+/** Parses JSON, or returns undefined if `text` is not JSON. */
+export const tryParseJson = (text: string): unknown => tryOrUndefined<unknown>(() => JSON.parse(text));

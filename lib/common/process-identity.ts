@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { spawnSync } from "node:child_process";
-import { orUndefined } from "./errors";
+import { tryOrUndefined } from "./errors";
 
 /**
  * Returns the start time of a process, which identifies it together with its PID, because the system reuses PIDs.
@@ -37,12 +37,15 @@ function startTimeFromPs(pid: number): string | undefined {
 
 /** Reads a file in /proc; undefined for processes of other users, for those that have ended, and on other systems. */
 const readProc = (path: string): string | undefined =>
-  orUndefined(() => readFileSync(`/proc/${path}`, "utf8"));
+  tryOrUndefined(() => readFileSync(`/proc/${path}`, "utf8"));
 
-/** The members that run in the folders of `parent`, even if their records were deleted. Only Linux shows them. */
+/**
+ * Returns the etcd processes that run in subfolders of `parent`, even if their records were deleted. It finds them only
+ * on Linux.
+ */
 export function memberProcesses(parent: string): { pid: number; startTime: string }[] {
-  return (orUndefined(() => readdirSync("/proc")) ?? []).map(Number).flatMap((pid) => {
-    const link = orUndefined(() => readlinkSync(`/proc/${pid}/cwd`));
+  return (tryOrUndefined(() => readdirSync("/proc")) ?? []).map(Number).flatMap((pid) => {
+    const link = tryOrUndefined(() => readlinkSync(`/proc/${pid}/cwd`));
     if (!link?.startsWith(`${parent}/`)) return [];
     // The user's shell may work in such a folder, too.
     const isEtcd = readProc(`${pid}/environ`)?.includes(`ETCD_DATA_DIR=${parent}/`) === true;

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { memberUsers } from "../changes/member-users";
 import type { Cluster, Target, TlsFiles } from "../cluster/cluster";
+import { minorVersion, RELEASE } from "../cluster/etcd-release";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
@@ -13,10 +14,13 @@ import { isPemFile, readPemFile } from "../x509/files";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 
-/** The deployed members. If the definition is valid and for the same cluster, its `auth` is expected, too. */
+/**
+ * Returns the endpoints and certificates of the deployed cluster, and what `verify` expects of it. The expectation
+ * includes `auth` if the definition is valid and describes the same cluster.
+ */
 export async function fromDeploy(options: EndpointOptions): Promise<Omit<ResolvedEndpoints, "user">> {
   const outputs = await deployedOutputs(options);
-  const { name, target, members, learners, release } = outputs;
+  const { name, target, members, learners } = outputs;
   const defined = await definitionOf(outputs, options);
   const tls = readClusterTls(options, outputs);
 
@@ -32,7 +36,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
           clientUrls: [endpoint],
           installedAt: aws?.installedAt,
         })),
-        release,
+        release: expectedRelease(outputs),
         learners,
         certificateRemedies: defined && certificateRemedies(defined, tls),
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
@@ -45,6 +49,12 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
     privateNetwork: TRAITS[target].hasPrivateNetwork,
     outputs,
   };
+}
+
+/** The release that members must run. For the default, which changes with this package, only its minor version. */
+function expectedRelease({ release, isDefaultRelease }: ClusterOutputs): string | undefined {
+  const isMinorOnly = isDefaultRelease === true && release !== undefined && RELEASE.test(release);
+  return isMinorOnly ? minorVersion(release) : release;
 }
 
 function startRemedy(target: Target, member: string): string {
@@ -64,13 +74,14 @@ function pkiFacts(
   if (operator?.caFile !== layout.clientCa.certFile) return { hasManagedPki: false };
   const gatewayClient = () => {
     const { certFile, keyFile } = layout.gateway(members[0]?.name ?? "");
-    const [cert, key] = [readPemFile(certFile), readPemFile(keyFile)];
+    const cert = readPemFile(certFile);
+    const key = readPemFile(keyFile);
     return isPemFile(cert) && isPemFile(key) ? { cert: cert.content, key: key.content } : undefined;
   };
   return { hasManagedPki: true, gatewayClient };
 }
 
-/** The commands that replace certificates, if `pki` has issued them. */
+/** Returns advice on how to replace invalid certificates, or undefined if `pki` did not issue them. */
 function certificateRemedies(
   { target, tls }: Cluster,
   client: TlsOptions | undefined,
@@ -92,7 +103,7 @@ function certificateRemedies(
   };
 }
 
-/** The certificates to connect with. Includes the CA for peers if we have it. */
+/** Reads the certificates for connections to the cluster, including the peer CA if it is in the project's `pki/`. */
 function readClusterTls(options: EndpointOptions, outputs: ClusterOutputs): TlsOptions | undefined {
   const { caFile, certFile, keyFile } = clientFiles(options, outputs) ?? {};
   const tls = readTlsFiles(options, { files: { cacert: caFile, cert: certFile, key: keyFile } });

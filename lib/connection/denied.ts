@@ -7,16 +7,23 @@ import type { EndpointOptions } from "./endpoint-options";
 
 interface Client {
   readonly tls: TlsOptions | undefined;
-  /** `name` or `name:password`. @default - the user of the certificate */
+  /** The etcd user, as `name` or `name:password`. @default - the user of the certificate */
   readonly user: string | undefined;
 }
 
 /**
- * After etcd denied a request: names the user, and the command that lists the user's permissions. If authentication was
- * enabled before the operator got the role `root`, nobody could run this command, so it explains how to grant the role.
+ * Explains a "permission denied" error: names the user, and the command that lists the user's permissions. If the
+ * operator itself lacks the role `root`, it cannot run that command, so the remedy shows how to grant the role.
  */
 export function explainDenied(options: EndpointOptions, { tls, user }: Client): Diagnostic {
   const name = user?.replace(/:.*/s, "") ?? commonNameOf(tls) ?? "";
+  if (name === "") {
+    return {
+      message: "permission denied: the client certificate has no common name, so it names no user",
+      remedy: "log in with --user NAME, and put the password in ETCDCTL_PASSWORD",
+    };
+  }
+
   const isOwnCertificate = [options.user, options.client, options.cert, options.endpoints].every(
     (option) => option === undefined,
   );
@@ -34,7 +41,10 @@ export function explainDenied(options: EndpointOptions, { tls, user }: Client): 
   };
 }
 
-/** Commands that need no password: the user root always exists, and a certificate with its name logs in as it. */
+/**
+ * Returns the shell commands that grant the role root to the operator. They need no password: the user root always
+ * exists, and a certificate with its name logs in as it.
+ */
 export function grantRootToOperator(userExists = false): string[] {
   const etcdctl = commandFor("etcdctl", { ...AS_OPERATOR, client: "root" });
   return [

@@ -1,6 +1,7 @@
 /**
- * Users tag whole stacks with an aspect that sets `tags` on every construct that has them. The aspects here belong to
- * single constructs, so CDKTF runs them after those of the stack and of the cluster.
+ * Aspects that correct tags after the user's own aspects have run. Users tag whole stacks with an aspect that sets
+ * `tags` on every construct that has them. The aspects here belong to single constructs, so CDKTF runs them after those
+ * of the stack and of the cluster.
  *
  * @see https://developer.hashicorp.com/terraform/cdktf/concepts/aspects
  */
@@ -9,13 +10,16 @@ import type { Instance } from "@cdktf/provider-aws/lib/instance";
 import { Aspects, Fn, Token, type TerraformElement } from "cdktf";
 import { valueAt } from "../cluster/schema-issues";
 
-/** The tags so far, including those from `addOverride`. The map can be a token. */
+/** Returns the tags that a resource has so far, including those from `addOverride`. The map can be a token. */
 export function tagsOf(resource: EbsVolume | Instance): Record<string, string> {
   const path = ["resource", resource.terraformResourceType, resource.friendlyUniqueId, "tags"];
   return valueAt(resource.toTerraform(), path) as Record<string, string>;
 }
 
-/** Removes the tags that an aspect adds. An override of ours would add lines to the stack's metadata. */
+/**
+ * Removes the tags that a user's aspect adds to an element. Using `addOverride` for this would add lines to the stack's
+ * metadata.
+ */
 export function keepUntagged(element: TerraformElement & { resetTags?: () => void }): void {
   const overrides = valueAt(element, ["rawOverrides"]) as { tags?: unknown };
   Aspects.of(element).add({ visit: () => element.resetTags?.() });
@@ -31,7 +35,8 @@ export function keepUntagged(element: TerraformElement & { resetTags?: () => voi
 export function shareVolumeTags(volume: EbsVolume, instance: Instance): void {
   const name = { Name: instance.volumeTagsInput!["Name"]! };
   const visit = (): void => {
-    const [own, shared] = [instance.volumeTagsInput, tagsOf(volume)];
+    const own = instance.volumeTagsInput;
+    const shared = tagsOf(volume);
     instance.volumeTags = [own, shared].some((tags) => Token.isUnresolved(tags))
       ? Token.asStringMap(Fn.merge([own, shared, name]))
       : { ...own, ...shared, ...name };

@@ -3,7 +3,7 @@ import type { Construct } from "constructs";
 import { join, relative, resolve } from "node:path";
 import { singleQuoted } from "../common/messages";
 import { programEntry } from "../common/program-entry";
-import { literal } from "./hcl-string";
+import { escapeTemplate } from "./hcl-string";
 
 const PLAIN_WORD = /^[A-Za-z0-9@%+=:,./_-]+$/;
 
@@ -25,10 +25,13 @@ export function cliCommand(
   const words = ["node", ...entry, ...args].map((word) =>
     PLAIN_WORD.test(word) ? word : singleQuoted(word),
   );
-  const variables = Object.entries(input).map(([name, value]) => [name, literal(JSON.stringify(value))]);
+  const variables = Object.entries(input).map(([name, value]) => [
+    name,
+    escapeTemplate(JSON.stringify(value)),
+  ]);
   return {
     type: "local-exec",
-    command: literal(words.join(" ")),
+    command: escapeTemplate(words.join(" ")),
     workingDir: projectFolder(scope),
     ...(variables.length === 0
       ? {}
@@ -38,10 +41,13 @@ export function cliCommand(
 
 /** Relative path from the stack's folder to the project's folder, escaped for Terraform. */
 export function projectFolder(scope: Construct): string {
-  return literal(unescapedProjectFolder(scope));
+  return escapeTemplate(unescapedProjectFolder(scope));
 }
 
-/** For the configuration of a backend, in which Terraform does not evaluate expressions. */
+/**
+ * Returns {@link projectFolder} without escaping, for places where Terraform does not evaluate expressions, such as the
+ * configuration of a backend.
+ */
 export function unescapedProjectFolder(scope: Construct): string {
   const stack = TerraformStack.of(scope);
   const app = stack.node.root;

@@ -19,27 +19,32 @@ import {
 } from "./cluster-props";
 import { addOutputs, stackOption } from "./etcd-stack";
 import { addCertificateCheck } from "./plan-checks/certificate-check";
-import { checkDefaultTags } from "./plan-checks/default-tags";
+import { addDefaultTagsCheck } from "./plan-checks/default-tags";
 import { DeployedMembers } from "./plan-checks/deployed-members";
-import { fixedSettings } from "./plan-checks/fixed-settings";
+import { addFixedSettings } from "./plan-checks/fixed-settings";
 import { InstanceChecks } from "./plan-checks/instance-checks";
-import { instanceTypeCheck } from "./plan-checks/instance-type-check";
+import { addInstanceTypeCheck } from "./plan-checks/instance-type-check";
 import { ZoneChecks } from "./plan-checks/zone-checks";
 import { addPostDeployCheck } from "./post-deploy-check";
 import { useProvider } from "./provider";
 import { requireProviderVersion } from "./provider-versions";
 import { addAlarms } from "./resources/alarms";
 import { Storage } from "./resources/bucket";
-import { caObjects, programObjects, tarballObjects } from "./resources/bucket-objects";
-import { clientCertificate, type ClientFiles } from "./resources/client-certificate";
+import { addCaObjects, addProgramObjects, addTarballObjects } from "./resources/bucket-objects";
+import { addClientCertificate, type ClientFiles } from "./resources/client-certificate";
 import { addDnsRecords } from "./resources/dns-records";
-import { interfaceEndpoints } from "./resources/interface-endpoints";
-import { amiId, MemberInstance, placementGroup, type MemberInstanceProps } from "./resources/member-instance";
-import { instancesOnly } from "./resources/member-role";
+import { addInterfaceEndpoints } from "./resources/interface-endpoints";
+import {
+  addAmiLookup,
+  MemberInstance,
+  addPlacementGroup,
+  type MemberInstanceProps,
+} from "./resources/member-instance";
+import { addEc2TrustPolicy } from "./resources/member-role";
 import { ExistingNetwork, type Network } from "./resources/network";
 import { NewNetwork } from "./resources/new-network";
 import { SecurityGroup } from "./resources/security-group";
-import { vpcRestrictions } from "./resources/vpc-restriction";
+import { addVpcRestrictions } from "./resources/vpc-restriction";
 import { writeDefinition } from "./stack-definition";
 
 /**
@@ -101,7 +106,7 @@ export class EtcdCluster extends Construct {
     requireProviderVersion(this);
 
     // Each plan first reads what exists in the account, so that it can fail before it harms a running cluster.
-    checkDefaultTags(this, "default_tags", cluster);
+    addDefaultTagsCheck(this, "default_tags", cluster);
     const deployed = new DeployedMembers(this, "deployed", cluster);
     const account = new Account(this, "account", cluster.aws.region);
 
@@ -163,7 +168,7 @@ export class EtcdCluster extends Construct {
    * @throws {UsageError} if the peer is invalid, or a range that is wider than a /8
    */
   allowFrom(peer: ClientPeer): void {
-    this.securityGroup.allowFrom(peerOf(this, peer, "client"));
+    this.securityGroup.addClient(peerOf(this, peer, "client"));
   }
 
   /**
@@ -173,11 +178,11 @@ export class EtcdCluster extends Construct {
    * @throws {UsageError} without `etcd.metricsPort`, or if the peer is invalid, or a range that is wider than a /8
    */
   allowMetricsFrom(peer: ClientPeer): void {
-    this.securityGroup.allowMetricsFrom(peerOf(this, peer, "metrics"));
+    this.securityGroup.addScraper(peerOf(this, peer, "metrics"));
   }
 
   /**
-   * Uploads the certificate and key of an application to the cluster's bucket, and allows only the application's role
+   * Uploads the certificate and key of an application to the cluster's bucket, and allows the application's role
    * to read them. `cdktf-etcd pki init --stack FOLDER` creates them. This does not open a port: see {@link allowFrom}.
    *
    * @param name common name of the certificate, which is the application's user in etcd
@@ -186,7 +191,7 @@ export class EtcdCluster extends Construct {
    */
   grantClient(name: string, role: string | { readonly name: string }): ClientFiles {
     const roleName = typeof role === "object" ? role.name : role;
-    const files = clientCertificate(this, this.cluster, this.storage, { clientName: name, roleName });
+    const files = addClientCertificate(this, this.cluster, this.storage, { clientName: name, roleName });
     this.clientNames.push(name);
     return files;
   }
@@ -235,27 +240,27 @@ export class EtcdCluster extends Construct {
   /** Creates the members, and everything that must exist before their first boot. */
   private addMembers(account: Account, network: Network, deployed: DeployedMembers) {
     const { cluster, storage, securityGroup } = this;
-    const vpcEndpoints = interfaceEndpoints(this, cluster, network, securityGroup);
-    const placement = placementGroup(this, cluster);
-    const programs = programObjects(this, storage);
+    const vpcEndpoints = addInterfaceEndpoints(this, cluster, network, securityGroup);
+    const placement = addPlacementGroup(this, cluster);
+    const programs = addProgramObjects(this, storage);
 
     const shared: Omit<MemberInstanceProps, "member"> = {
       cluster,
       deployed,
       network,
-      restrictions: vpcRestrictions(new Construct(this, "vpc_restriction"), cluster, network, storage),
+      restrictions: addVpcRestrictions(new Construct(this, "vpc_restriction"), cluster, network, storage),
       securityGroup,
       storage,
-      trust: instancesOnly(this, "trust", account),
-      amiId: amiId(this, cluster),
+      trust: addEc2TrustPolicy(this, "trust", account),
+      amiId: addAmiLookup(this, cluster),
       finalCluster: () => this.cluster,
       placementGroupName: cluster.aws.placement === "spread" ? placement.name : undefined,
       dependsOn: [
-        instanceTypeCheck(this, cluster),
+        addInstanceTypeCheck(this, cluster),
         programs,
-        ...caObjects(this, cluster, storage),
-        fixedSettings(this, cluster, [programs]),
-        tarballObjects(this, cluster, { storage, deployedKeys: deployed.tarballKeys() }),
+        ...addCaObjects(this, cluster, storage),
+        addFixedSettings(this, cluster, [programs]),
+        addTarballObjects(this, cluster, { storage, deployedKeys: deployed.tarballKeys() }),
         // Without them, the agent of Session Manager would wait longer after each attempt.
         ...vpcEndpoints,
         ...securityGroup.outbound,
@@ -274,10 +279,13 @@ export class EtcdCluster extends Construct {
   /** Makes each plan compare the planned instances with the deployed ones. */
   private addMemberChecks(deployed: DeployedMembers): void {
     const instances = [...this.instances.values()].map(({ instance }) => instance);
-    deployed.preventParallelReplacements(instances);
-    deployed.requireKnownTags(instances);
+    deployed.addParallelReplacementCheck(instances);
+    deployed.addKnownTagsCheck(instances);
 
-    addCertificateCheck(this, this.cluster, { members: this.instances, deployedCas: deployed.casDigests() });
+    addCertificateCheck(this, this.cluster, {
+      members: this.instances,
+      deployedCaDigests: deployed.caDigests(),
+    });
     new InstanceChecks(this, "instances", this.cluster, this.instances, deployed);
   }
 

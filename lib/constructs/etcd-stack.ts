@@ -14,7 +14,7 @@ export const CLUSTER_ID = "cluster";
 /** Scopes that are omitted from resource names. */
 const OMITTED_SCOPES = [[CLUSTER_ID, "members"], [CLUSTER_ID]];
 
-/** https://developer.hashicorp.com/terraform/language/syntax/configuration#identifiers */
+/** A valid Terraform name. https://developer.hashicorp.com/terraform/language/syntax/configuration#identifiers */
 const IDENTIFIER = /^[A-Za-z_][A-Za-z0-9_-]*$/;
 
 type BlocksByType = Record<string, Record<string, { "//"?: unknown }>>;
@@ -23,17 +23,20 @@ type BlocksByType = Record<string, Record<string, { "//"?: unknown }>>;
 export abstract class EtcdStack extends TerraformStack {
   constructor(scope: Construct, cluster: Cluster) {
     super(scope, stackId(cluster));
-    stateBackend(this, cluster);
+    addStateBackend(this, cluster);
   }
 
-  /** Writes `versions.tf`, because checkov cannot parse a JSON file with `required_version`, and then finds nothing. */
+  /**
+   * Sets Terraform's `required_version` in a separate `versions.tf`. checkov cannot parse a JSON file with that
+   * setting, and then finds nothing.
+   */
   protected requireTerraform(versions: string): void {
     afterSynthesis(this, (folder) =>
       writeFileSync(join(folder, "versions.tf"), `terraform {\n  required_version = "${versions}"\n}\n`),
     );
   }
 
-  /** CDKTF searches for references to other stacks here, which takes long. This stack has none. */
+  /** Skips CDKTF's slow search for references to other stacks. This stack has none. */
   override prepareStack(): void {
     // Nothing to prepare.
   }
@@ -51,7 +54,8 @@ export abstract class EtcdStack extends TerraformStack {
   }
 
   /**
-   * Returns e.g. `etcd-0_instance` for `cluster/members/etcd-0/instance`, without CDKTF's hash.
+   * Returns a block's Terraform name without CDKTF's hash, e.g. `etcd-0_instance` for
+   * `cluster/members/etcd-0/instance`.
    */
   protected override allocateLogicalId(element: TerraformElement | Construct["node"]): string {
     const node = "node" in element ? element.node : element;
@@ -64,16 +68,16 @@ export abstract class EtcdStack extends TerraformStack {
   }
 }
 
-/** The value of `--stack` for advice; undefined in the stack of a `cluster.yaml`. */
+/** Returns the value of `--stack` for suggested commands, or undefined in the stack of a `cluster.yaml`. */
 export function stackOption(scope: Construct): string | undefined {
   const stack = TerraformStack.of(scope);
   return stack instanceof EtcdStack ? undefined : `cdktf.out/stacks/${stack.node.id}`;
 }
 
-/** The command that changes the members of a cluster in this scope. */
+/** Returns the `roll` command to suggest in messages, with `--stack` if the scope is in the user's own stack. */
 export const rollCommand = (scope: Construct): string => commandFor("roll", { stack: stackOption(scope) });
 
-/** @param write gets the stack's folder */
+/** Calls `write` with the stack's folder after CDKTF has synthesized the stack. */
 export function afterSynthesis(stack: TerraformStack, write: (folder: string) => void): void {
   const { synthesizer } = stack;
   stack.synthesizer = {
@@ -85,9 +89,9 @@ export function afterSynthesis(stack: TerraformStack, write: (folder: string) =>
 }
 
 /**
- * Adds the Terraform outputs. They follow the verdict of a deploy, so each is one line.
+ * Adds the Terraform outputs. Each is one line, so that the result of the post-deploy check stays on the screen.
  *
- * @returns the one that the commands read
+ * @returns the output that the commands read
  */
 export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterOutputs): TerraformOutput {
   const { name, members, aws } = outputs;
@@ -126,7 +130,7 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
 }
 
 /** Configures the backend: S3 with a lock file, or a file in the project's folder. */
-function stateBackend(stack: TerraformStack, cluster: Cluster): void {
+function addStateBackend(stack: TerraformStack, cluster: Cluster): void {
   const state = cluster.target === "aws" ? cluster.aws.state : undefined;
   if (state === undefined) {
     // CDKTF's default is an absolute path, which differs between checkouts.

@@ -11,7 +11,7 @@ export function hclString(value: string): string {
  * tokens, are kept.
  * @see https://developer.hashicorp.com/terraform/language/expressions/strings#escape-sequences-1
  */
-export function literal(text: string): string {
+export function escapeTemplate(text: string): string {
   return text.replace(/([$%])\{(?!TfToken\[)/g, "$1$1{");
 }
 
@@ -20,13 +20,13 @@ export function addLocal(scope: Construct, id: string, value: unknown): string {
   return `local.${new TerraformLocal(scope, id, value).friendlyUniqueId}`;
 }
 
-/** Gives a part of a long expression a name, so that a reviewer can follow it. Returns the address of the local. */
-export function named(scope: Construct, id: string, expression: string): string {
+/** Adds a Terraform local for an expression, and returns its address. Named parts make long expressions readable. */
+export function addExpressionLocal(scope: Construct, id: string, expression: string): string {
   return addLocal(scope, id, `\${${expression}}`);
 }
 
-/** Like {@link named}, for a list. Each of the expressions gets a line of its own. */
-export function namedList(scope: Construct, id: string, expressions: readonly string[]): string {
+/** Adds a Terraform local for a list of expressions, and returns its address. Each gets its own line in the JSON. */
+export function addListLocal(scope: Construct, id: string, expressions: readonly string[]): string {
   const templates = expressions.map((expression) => `\${${expression}}`);
   return addLocal(scope, id, templates);
 }
@@ -52,7 +52,7 @@ class Lines extends TerraformLocal {
   }
 
   override toTerraform(): object {
-    return { locals: { [this.friendlyUniqueId]: literal(this.text()).split("\n") } };
+    return { locals: { [this.friendlyUniqueId]: escapeTemplate(this.text()).split("\n") } };
   }
 }
 
@@ -62,7 +62,7 @@ class Lines extends TerraformLocal {
  * @param text called at synthesis. Unlike a `Lazy` value, it can throw an error whose message CDKTF does not change.
  * @returns the Terraform expression that joins the lines
  */
-export function joinedLines(scope: Construct, id: string, text: () => string): string {
+export function addLinesLocal(scope: Construct, id: string, text: () => string): string {
   const lines = new Lines(scope, id, text);
   return `join("\\n", local.${lines.friendlyUniqueId})`;
 }

@@ -1,3 +1,19 @@
+/**
+ * Finds the settings in which a member's instance differs from the definition. Terraform ignores such changes
+ * ({@link IGNORED_CHANGES}), so locals compute them, for the plan's warning and for `roll`.
+ *
+ * The local `in_definition` has the settings that a new instance would get. A `terraform_data` copies them into the
+ * state, and keeps that copy until the instance is replaced:
+ *
+ *     resource "terraform_data" "etcd-0_settings_at_launch" {
+ *       input            = jsonencode({ settings = local.etcd-0_settings_in_definition, sha1 = sha1(…) })
+ *       triggers_replace = { instance = aws_instance.etcd-0_instance.id }
+ *       lifecycle { ignore_changes = [input] }
+ *     }
+ *
+ * `of_instance` is that copy, overridden by what EC2 reports (`in_ec2`). `differences` compares it with
+ * `in_definition`, and is a text such as `aws.instanceType m7g.large → m7g.xlarge`.
+ */
 import type { Instance } from "@cdktf/provider-aws/lib/instance";
 import { Lazy } from "cdktf";
 import { Construct } from "constructs";
@@ -7,9 +23,9 @@ import { resolveCloudInit } from "../cluster/resolve";
 import { namedSettings, USER_DATA } from "../cluster/settings/named";
 import { renderEnvFile } from "../rendering/env-file";
 import { parseEnvFile } from "../rendering/parse-env-file";
-import { renderAdditions, renderUserData } from "../rendering/user-data";
-import { addLocal, literal, named } from "./hcl-string";
-import { casDigest } from "./plan-checks/certificate-check";
+import { renderAdditions, renderUserData } from "../rendering/member-files";
+import { addLocal, escapeTemplate, addExpressionLocal } from "./hcl-string";
+import { caDigest } from "./plan-checks/certificate-check";
 import { CAS_TAG, REPLACES_TAG } from "./tags";
 import { TerraformData } from "./terraform-data";
 
@@ -19,7 +35,7 @@ interface InstanceSettingsProps {
   readonly instance: Instance;
   /** Terraform expression for the user data of a new instance. */
   readonly userData: string;
-  /** The cluster with all additions to cloud-init. */
+  /** Returns the cluster with all additions to cloud-init. */
   readonly finalCluster: () => AwsCluster;
 }
 
@@ -33,16 +49,17 @@ export const IGNORED_CHANGES = [
 ];
 
 /**
- * The settings that a member only gets with a new instance, by their keys in the definition.
+ * Compares a member's instance with the definition, for the settings that only a new instance can change. Settings are
+ * named by their keys in the definition.
  *
  * AMIs are only compared if the definition has one. The default is the latest AMI, which changes every few days.
  */
 export class InstanceSettings extends Construct {
-  /** Terraform expression for the settings of the instance. */
+  /** Terraform expression for the settings of the existing instance. */
   readonly actual: string;
   /** Terraform expression for the settings of a new instance. */
   readonly defined: string;
-  /** Terraform expression for a text that names the differences; empty without any. */
+  /** Terraform expression for a text that names the differences; empty if there are none. */
   readonly differences: string;
 
   constructor(
@@ -58,7 +75,7 @@ export class InstanceSettings extends Construct {
       "aws.instanceType": instanceType,
       "aws.placement": placement,
       ...(amiId === undefined ? { "aws.image": image } : { "aws.amiId": amiId }),
-      "CA certificates": `\${${casDigest(this, cluster)}}`,
+      "CA certificates": `\${${caDigest(this, cluster)}}`,
     });
 
     // User data has no room for this record.
@@ -67,7 +84,7 @@ export class InstanceSettings extends Construct {
       lifecycle: { ignoreChanges: ["input"] },
     });
     record.addOverride("input", `\${jsonencode({ settings = ${this.defined}, sha1 = sha1(${userData}) })}`);
-    const recorded = named(
+    const recorded = addExpressionLocal(
       this,
       "at_launch_record",
       `jsondecode(terraform_data.${record.friendlyUniqueId}.input)`,
@@ -78,7 +95,11 @@ export class InstanceSettings extends Construct {
     // SHA-1 of user data in the state, version 6 the text.
     const matches = `contains([${address}.user_data, sha1(${address}.user_data)], ${recorded}.sha1)`;
     // Before Terraform 1.7, `nonsensitive` fails for a value that is not marked, e.g. of an imported instance.
-    const isOfInstance = named(this, "record_matches_instance", `nonsensitive(sensitive(${matches}))`);
+    const isOfInstance = addExpressionLocal(
+      this,
+      "record_matches_instance",
+      `nonsensitive(sensitive(${matches}))`,
+    );
     const observed = addLocal(this, "in_ec2", {
       [USER_DATA]: `\${${isOfInstance} ? ${recorded}.settings["${USER_DATA}"] : "unknown"}`,
       "aws.instanceType": `\${${address}.instance_type}`,
@@ -93,22 +114,30 @@ export class InstanceSettings extends Construct {
       "of_instance",
       `\${merge({for key, value in ${recorded}.settings : key => value${ignored}}, ${observed})}`,
     );
-    this.differences = this.describeDifferences();
+    this.differences = this.addDifferences();
   }
 
-  private describeDifferences(): string {
+  private addDifferences(): string {
     const { actual, defined } = this;
     const [before, after] = [actual, defined].map((settings) => `lookup(${settings}, key, "default")`);
-    const keys = named(this, "all_keys", `keys(merge(${actual}, ${defined}))`);
-    const changed = named(this, "changed_keys", `[for key in ${keys} : key if ${before} != ${after}]`);
-    const changes = named(this, "old_and_new", `{for key in ${changed} : key => [${before}, ${after}]}`);
+    const keys = addExpressionLocal(this, "all_keys", `keys(merge(${actual}, ${defined}))`);
+    const changed = addExpressionLocal(
+      this,
+      "changed_keys",
+      `[for key in ${keys} : key if ${before} != ${after}]`,
+    );
+    const changes = addExpressionLocal(
+      this,
+      "old_and_new",
+      `{for key in ${changed} : key => [${before}, ${after}]}`,
+    );
 
     const texts = `[for key, values in ${changes} : format("%s %s → %s", trimprefix(key, "etcd.settings."), values...) if key != "${USER_DATA}"]`;
     const summary = `coalesce(join(", ", ${texts}), "the user data has changed")`;
-    return named(
+    return addExpressionLocal(
       this,
       "differences",
-      `length(${changed}) == 0 ? "" : ${named(this, "change_summary", summary)}`,
+      `length(${changed}) == 0 ? "" : ${addExpressionLocal(this, "change_summary", summary)}`,
     );
   }
 }
@@ -125,7 +154,7 @@ function settingsInUserData(cluster: AwsCluster, member: AwsMember): Record<stri
     "etcd.initialClusterToken": initialClusterToken,
     [USER_DATA]: digest(userData),
   };
-  return Object.fromEntries(Object.entries(settings).map(([key, value]) => [key, literal(value)]));
+  return Object.fromEntries(Object.entries(settings).map(([key, value]) => [key, escapeTemplate(value)]));
 }
 
 function additionsDigest({ aws }: AwsCluster): string {

@@ -4,7 +4,7 @@ import { valueAt } from "../cluster/schema-issues";
 import { stackOption } from "./etcd-stack";
 
 /**
- * These releases plan a change of the bucket's encryption again after each deploy.
+ * Releases of the AWS provider that plan a change of the bucket's encryption again after each deploy.
  *
  * @see https://github.com/hashicorp/terraform-provider-aws/issues/47320
  */
@@ -33,15 +33,15 @@ const WITHOUT_EMPTY_PLANS = [
 ];
 
 /**
- * This release corrupts requests.
+ * The release of the AWS provider that corrupts requests.
  *
  * @see https://github.com/hashicorp/terraform-provider-aws/issues/49181
  */
 const CORRUPTS_REQUESTS = "6.57.0";
 
 /**
- * Without this bound, a first deploy would use a release of the same day, which nobody has tried. Before you raise it,
- * look for regressions in the provider's
+ * Exclusive upper bound for the version of the AWS provider. Without this bound, a first deploy would use a release of
+ * the same day, which nobody has tried. Before you raise it, look for regressions in the provider's
  * [issues](https://github.com/hashicorp/terraform-provider-aws/issues?q=label%3Aregression).
  */
 const FIRST_UNKNOWN_RELEASE = "6.67.0";
@@ -53,9 +53,13 @@ const AWS_PROVIDER_VERSIONS = [
   ...[...WITHOUT_EMPTY_PLANS, CORRUPTS_REQUESTS].map((version) => `!= ${version}`),
 ].join(", ");
 
-/** Requires a supported version, unless the user has set one with `addOverride`, before or after this call. */
+/**
+ * Requires a supported version of the AWS provider, unless the user has set one with `addOverride`, before or after
+ * this call.
+ */
 export function requireProviderVersion(scope: Construct): void {
-  const [stack, path] = [TerraformStack.of(scope), "terraform.required_providers.aws.version"];
+  const stack = TerraformStack.of(scope);
+  const path = "terraform.required_providers.aws.version";
   Aspects.of(scope).add({
     visit: (node) => {
       if (node !== scope) return;
@@ -73,7 +77,7 @@ export function requireProviderVersion(scope: Construct): void {
   });
 }
 
-/** The version applies to the whole stack, which may already have a lock file if it is the user's own. */
+/** Reports that the provider version of the user's own stack was replaced. That stack may already have a lock file. */
 function reportReplacedVersion(scope: Construct): void {
   const folder = stackOption(scope);
   if (folder === undefined) return;
@@ -83,7 +87,10 @@ function reportReplacedVersion(scope: Construct): void {
   );
 }
 
-/** Knows only the constraints `X.Y.Z`, `= X.Y.Z`, `~> X.Y.Z` and `~> X.Y`, which allows all later minor versions. */
+/**
+ * Whether a version constraint selects a provider release that is too old or broken. Understands only `X.Y.Z`,
+ * `= X.Y.Z`, `~> X.Y.Z` and `~> X.Y`, which allows all later minor versions.
+ */
 function isKnownToFail(constraint: string): boolean {
   const [, operator, major, minor, patch] = /^(=|~>)? *(\d+)\.(\d+)(\.\d+)?$/.exec(constraint.trim()) ?? [];
   if (Number(major) < 5) return true;

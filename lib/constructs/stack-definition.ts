@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { AwsCluster } from "../cluster/cluster";
 import { validatePki } from "../pki/validate";
 import { writeStackFile, type StackContent } from "../project/stack-file";
-import { renderUserData } from "../rendering/user-data";
+import { renderUserData } from "../rendering/member-files";
 import { unescapedProjectFolder } from "./cli-command";
 import { afterSynthesis } from "./etcd-stack";
 import { resolveTokens } from "./hcl-string";
@@ -16,7 +16,7 @@ const definitionsOf = new WeakMap<TerraformStack, (() => StackContent["clusters"
  * After synthesis, writes the definition and the cloud-init of a cluster to the stack's folder, together with those of
  * the other clusters.
  *
- * @param clients can grow until then
+ * @param clients names from `grantClient`. The list can grow until synthesis.
  */
 export function writeDefinition(
   scope: Construct & { readonly cluster: AwsCluster },

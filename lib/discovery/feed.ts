@@ -3,31 +3,41 @@ import type { ClusterClient, EndpointProblem, MemberClient, RawWatch, WatchReply
 import type { Finding, InstanceTable } from "./instances";
 
 export const CHECK_EVERY_MS = 500;
-/** A watch hangs if it has sent neither events nor its progress after so many checks. */
+/** Number of checks without events or a progress report after which a watch counts as hung. */
 const SILENT_CHECKS = 2;
-/** That limit doubles with each watch in a row that hangs, because it may only be slow to read the history. */
+/**
+ * Upper limit for the number of silent checks. The allowed number doubles with each hung watch in a row, because the
+ * watch may only be slow to read the history.
+ */
 const MAX_SILENT_CHECKS = 32;
 /**
- * Early 3.5 releases report progress before the events (https://github.com/etcd-io/etcd/issues/15220). They send those
- * every 100 ms, so a report only counts if it is the first of so many without an event, which takes about 5 s.
+ * Number of progress reports without an event, about 5 s, after which a watch may resume from the first of them. Early
+ * 3.5 releases report progress before pending events, which they send every 100 ms
+ * (https://github.com/etcd-io/etcd/issues/15220).
  */
 const PROGRESS_REPORTS = 10;
-/** With values of 1 kB, etcd reads this much history in about 50 ms. */
+/**
+ * Most revisions that a new watch catches up on; beyond that, the latest keys are listed. With values of 1 kB, etcd
+ * reads this much history in about 50 ms.
+ */
 const MAX_MISSED_REVISIONS = 10_000n;
 
 interface FeedListener {
   found(findings: readonly Finding[]): void;
-  /** The table has everything that had happened at this time, by `performance.now()`. */
+  /** Called when the table is known to have all changes up to the time `at`, by `performance.now()`. */
   confirmed(at: number): void;
 }
 
-/** Keeps a table up to date: lists its keys, watches them on one member, and checks this member and the watch. */
+/**
+ * Keeps a table of instances up to date: lists its keys, watches them on one member, and checks this member and the
+ * watch.
+ */
 export class Feed {
   private member: MemberClient | undefined;
   private watch: RawWatch | undefined;
   /** Why the watch has ended. */
   private problem: EndpointProblem | undefined;
-  /** The oldest check that the watch has not caught up with. */
+  /** Revision and time of the oldest check that the watch has not caught up with. */
   private awaited: { readonly revision: bigint; readonly at: number } | undefined;
   private silentChecks = 0;
   private allowedSilentChecks = SILENT_CHECKS;
@@ -95,7 +105,10 @@ export class Feed {
     return this.progress.at(-PROGRESS_REPORTS) ?? this.table.revision;
   }
 
-  /** Gives up a watch that has ended or hangs. The next check prefers a different member, even if reads still work. */
+  /**
+   * Closes the watch and throws if it has ended or hangs. The next check prefers a different member, even if reads
+   * still work.
+   */
   private throwIfBroken(): void {
     const isHung = this.silentChecks >= this.allowedSilentChecks;
     const problem = this.problem ?? (isHung ? timedOut(this.silentChecks * CHECK_EVERY_MS) : undefined);
@@ -103,7 +116,7 @@ export class Feed {
 
     if (isHung) this.allowedSilentChecks = Math.min(2 * this.allowedSilentChecks, MAX_SILENT_CHECKS);
     this.close();
-    this.member?.suspect();
+    this.member?.markUnresponsive();
     this.member = this.client.ranked()[0];
     throw problem;
   }

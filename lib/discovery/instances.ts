@@ -12,19 +12,19 @@ export interface ServiceInstance {
   readonly instance: string;
   /** Address in any format that its clients understand: `http://10.0.3.7:8080`, `10.0.3.7:8080`. */
   readonly endpoint: string;
-  /** `{}` if there is none. It is not validated: other programs can write any JSON. */
+  /** The registered metadata, or `{}`. It is not validated: other programs can write any JSON. */
   readonly metadata: Readonly<Record<string, unknown>>;
   readonly key: string;
   readonly createRevision: bigint;
   readonly modRevision: bigint;
-  /** Decimal; `0` without a lease. */
+  /** Lease ID in decimal; `0` without a lease. */
   readonly leaseId: string;
 }
 
 /** An entry that cannot be read. If it could be read before, its instance is `removed`. */
 export interface InvalidEntry {
   readonly key: string;
-  /** One phrase, e.g. `the value is not JSON`. */
+  /** Why it cannot be read, e.g. `the value is not JSON`. */
   readonly reason: string;
   readonly modRevision: bigint;
 }
@@ -46,8 +46,8 @@ export interface Change {
   /** Revision of the change, or of the list if `isFromList`. */
   readonly revision: bigint;
   /**
-   * Whether it was found by comparing two lists, after a compaction, a restore or a long interruption. Changes in
-   * between are unknown.
+   * Whether the change was found by comparing two lists, after a compaction, a restore or a long interruption. Changes
+   * in between are unknown.
    */
   readonly isFromList: boolean;
 }
@@ -60,7 +60,7 @@ export class InstanceTable {
   /** Revision of the last update; 0 before the first. */
   revision = 0n;
   private readonly service: string | undefined;
-  /** By key in hexadecimal, because not every key is text. */
+  /** The entries by key in hexadecimal, because not every key is text. */
   private readonly entries = new Map<string, { entry: ServiceInstance | InvalidEntry; source: string }>();
   private sorted: Omit<Listing, "revision"> | undefined;
 
@@ -88,7 +88,7 @@ export class InstanceTable {
     return this.set(kv.key.toString("hex"), type === "put" ? kv : undefined, false);
   }
 
-  /** Replaces all entries with a list. The first list counts as the writes of its entries. */
+  /** Replaces all entries, and returns the differences. The first list is reported like puts, in revision order. */
   replace(kvs: readonly KeyValue[], revision: bigint): Finding[] {
     if (this.revision === 0n) {
       const writes = kvs.toSorted(byRevision).flatMap((kv) => this.apply({ type: "put", kv }));
@@ -104,7 +104,8 @@ export class InstanceTable {
   private set(id: string, kv: KeyValue | undefined, isFromList: boolean): Finding[] {
     // The revision is not enough: after a restore, the same revision can have a different value.
     const source = [kv?.modRevision, kv?.leaseId, kv?.value].join();
-    const [known, entry] = [this.entries.get(id), kv && this.read(kv)];
+    const known = this.entries.get(id);
+    const entry = kv && this.read(kv);
     const isUnchanged = entry === undefined ? known === undefined : known?.source === source;
     if (isUnchanged) return [];
 
@@ -121,7 +122,11 @@ export class InstanceTable {
     return entry ? [...removed, entry] : removed;
   }
 
-  /** @returns `undefined` for a different service with the same prefix, such as `shop/basket` for `shop` */
+  /**
+   * Parses a key and its value as an instance.
+   *
+   * @returns `undefined` for a different service with the same prefix, such as `shop/basket` for `shop`
+   */
   private read({ key: bytes, value, ...stored }: KeyValue): ServiceInstance | InvalidEntry | undefined {
     const { prefix, hasNestedInstances, endpointField, metadataField } = this.layout;
     const key = bytes.toString();
@@ -129,7 +134,8 @@ export class InstanceTable {
 
     const path = key.slice(prefix.length);
     const slash = hasNestedInstances && this.service ? this.service.length : path.lastIndexOf("/");
-    const [service, instance] = [path.slice(0, slash), path.slice(slash + 1)];
+    const service = path.slice(0, slash);
+    const instance = path.slice(slash + 1);
     if (this.service !== undefined && service !== this.service) return undefined;
     if (slash < 1 || instance === "" || !isUtf8(bytes) || /\p{Cc}/u.test(path)) {
       return invalid(`the key is not ${prefix}SERVICE/INSTANCE`);
@@ -152,7 +158,10 @@ export class InstanceTable {
   }
 }
 
-/** JSON.parse accepts any depth, but JSON.stringify overflows the stack at a few thousand levels. */
+/**
+ * Maximum nesting of metadata. JSON.parse accepts any depth, but JSON.stringify overflows the stack at a few thousand
+ * levels.
+ */
 const MAX_LEVELS = 100;
 
 function isDeeperThan(levels: number, value: unknown): boolean {

@@ -7,6 +7,7 @@ import { emitSafely, Loop, type ReadyOptions } from "./loop";
 import { checkOptions, type RegisterOptions } from "./register-options";
 
 /**
+ * The state of a registration:
  * - `registering`: not listed yet
  * - `registered`: listed, and confirmed by a quorum within the TTL
  * - `recovering`: lost or no longer confirmed, and being registered again
@@ -23,7 +24,7 @@ export interface RegistrationEvents {
   problem: [EndpointProblem];
 }
 
-/** The options after `version` updates. */
+/** The validated options of a registration. `version` counts the calls of `update()`. */
 type Entry = ReturnType<typeof checkOptions> & { readonly version: number };
 
 /** One instance of a service: a key with a lease of its own. Both are created again if they are lost. */
@@ -35,14 +36,17 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   private currentState: RegistrationState = "registering";
   private wanted: Entry;
   private written: (Entry & { readonly modRevision: bigint }) | undefined;
-  /** The latest lease first. The key can still have an earlier one, if a member reported its end too early. */
+  /**
+   * IDs of the granted leases, the latest first. The key can still have an earlier one, if a member reported its end
+   * too early.
+   */
   private readonly leaseIds: string[] = [];
   /** The member that responded last. */
   private member: MemberClient | undefined;
   private expiry: NodeJS.Timeout | undefined;
   private revoking: Promise<boolean> | undefined;
 
-  /** @internal Applications use `ServiceRegistry`. */
+  /** Starts to register the instance. @internal Applications use `ServiceRegistry`. */
   constructor(
     private readonly context: RegistryContext,
     options: RegisterOptions,
@@ -123,7 +127,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     this.confirm(Math.max(0, expiresAt - performance.now()));
   }
 
-  /** @returns the ID of the lease, which is a new one if necessary */
+  /** Renews the lease, or grants a new lease if there is none, and returns its ID. */
   private async renewLease(): Promise<string> {
     const [id] = this.leaseIds;
     if (id !== undefined && (await this.ask((member, limit) => member.keepAlive(id, limit))) > 0) return id;
@@ -142,11 +146,16 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     return isForeign && this.written !== undefined && modRevision > this.written.modRevision;
   }
 
-  /** @returns the revision of the entry; `undefined` if the key has changed since it was `found` */
+  /**
+   * Writes the entry, unless the key already has this value and lease.
+   *
+   * @returns the revision of the entry; `undefined` if the key has changed since it was `found`
+   */
   private async write(entry: Entry, lease: string, found: KeyValue | undefined): Promise<bigint | undefined> {
     const { fixedFields, endpointField, metadataField } = this.context.layout;
     const fields = { ...fixedFields, [endpointField]: entry.endpoint, [metadataField]: entry.metadata };
-    const [key, value] = [Buffer.from(this.key), Buffer.from(JSON.stringify(fields))];
+    const key = Buffer.from(this.key);
+    const value = Buffer.from(JSON.stringify(fields));
     if (found?.leaseId === lease && found.value.equals(value)) return found.modRevision;
 
     // A member that hangs may apply the write much later. The comparison keeps it from replacing a newer value.
@@ -157,7 +166,10 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     return succeeded ? BigInt(header.revision) : undefined;
   }
 
-  /** Revoking the lease deletes the key, unless another process has taken it, and makes every late write fail. */
+  /**
+   * Stops renewing and revokes the lease, and returns whether that was confirmed. Revoking the lease deletes the key,
+   * unless another process has taken it, and makes every late write fail.
+   */
   private end(reason: Error): Promise<boolean> {
     this.loop.stop(reason);
     clearTimeout(this.expiry);
@@ -167,7 +179,10 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     return this.revoking;
   }
 
-  /** Retries for the time of two calls, because one may be lost in an election. @returns whether the lease is gone */
+  /**
+   * Revokes a lease, and returns whether it is gone. It retries for two call timeouts, because a call may be lost in an
+   * election.
+   */
   private async revoke(ID: string): Promise<boolean> {
     const signal = AbortSignal.timeout(2 * this.context.callTimeoutMs);
     do {

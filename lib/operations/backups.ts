@@ -5,7 +5,7 @@ import type { Operator } from "../backups/authentication";
 import { backupName, parseBackupName, type Backup, type BackupStore, type Restore } from "../backups/backup";
 import { checksumState } from "../backups/checksum";
 import { drill } from "../backups/drill";
-import { rehearse, restore as restoreMembers, type RestoreRequest } from "../backups/restore";
+import { dryRunRestore, restore as restoreMembers, type RestoreRequest } from "../backups/restore";
 import type { RestoreContext } from "../backups/review";
 import { formatCount, oldestFirst, parseTime, selectBackup, type BackupQuery } from "../backups/select";
 import { DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
@@ -44,7 +44,7 @@ export interface BackupOptions extends Pick<
   readonly name?: string | undefined;
   /** Selects the latest backup up to this time, e.g. `2026-12-25T14:05`; UTC unless it has an offset. */
   readonly at?: string | undefined;
-  /** Over SSH, the machine whose copy of the backup is used. @default - any, if they agree */
+  /** Over SSH, the machine whose copy of the backup is used. @default - any, if the copies agree */
   readonly machine?: string | undefined;
 }
 
@@ -74,7 +74,7 @@ function backupOpenOptions({ target }: Cluster, options: BackupOptions, io: Io):
   return openOptions(options, io, TRAITS[target].restoreTimeoutMs);
 }
 
-function explainAccess(error: unknown): never {
+function throwAccessError(error: unknown): never {
   throw explainSystemError("cannot access the backups", error);
 }
 
@@ -86,10 +86,13 @@ async function withStore<T>(
 ): Promise<T> {
   return (await targetOf(cluster))
     .withBackups(backupOpenOptions(cluster, options, io), io, use)
-    .catch(explainAccess);
+    .catch(throwAccessError);
 }
 
-/** The members must be those of the cluster that owns the backups, and never those of ETCDCTL_ENDPOINTS. */
+/**
+ * Returns options that connect to the cluster in the definition, which owns the backups. They take precedence over
+ * ETCDCTL_ENDPOINTS.
+ */
 function connectionTo(options: BackupOptions): ConnectionOptions {
   const { user, via, cert, key, callTimeout } = options;
   return { ...explicitDefinition(options), user, via, cert, key, callTimeout };
@@ -134,7 +137,7 @@ function queryOf({ name, at }: BackupOptions): BackupQuery {
   return { name, at: at === undefined ? undefined : parseTime(at) };
 }
 
-/** @returns the backups, oldest first */
+/** Returns the cluster's backups, oldest first, and where they are stored. */
 export async function listBackups(
   options: BackupOptions,
   io: Io,
@@ -146,7 +149,7 @@ export async function listBackups(
 }
 
 export interface TakeOptions extends BackupOptions {
-  /** If the quorum is lost, save the data of the most recent member. @default false */
+  /** If the quorum is lost, save the data of the most up-to-date member. @default false */
   readonly withoutQuorum?: boolean | undefined;
 }
 
@@ -204,9 +207,14 @@ async function takeFrom(
   return taken;
 }
 
-/** @returns the path of the downloaded file */
+/**
+ * Downloads a backup to the file or folder `to`, and verifies its checksum.
+ *
+ * @returns the path of the downloaded file
+ */
 export async function getBackup(options: BackupOptions & { readonly to: string }, io: Io): Promise<string> {
-  const [{ to }, { signal }] = [options, io];
+  const { to } = options;
+  const { signal } = io;
   const query = queryOf(options);
   return withStore(await loadCluster(options), options, io, async (store) => {
     const backup = await selectBackup(store, query);
@@ -238,7 +246,7 @@ export async function getBackup(options: BackupOptions & { readonly to: string }
   });
 }
 
-/** Restores a backup into a temporary etcd on this machine. */
+/** Tests a backup by restoring it into a temporary etcd on this machine. */
 export async function drillBackup(
   options: DrillOptions,
   io: Io,
@@ -292,12 +300,12 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
 }
 
 /**
- * Checks the machines and the backup as {@link restore} does, and downloads etcd. Changes no member.
+ * Does a dry run of {@link restore}: checks the machines and the backup, and downloads etcd. Changes no member.
  *
- * @throws {UsageError | ExternalError} if a restore would be refused; over SSH, an etcd that is in the way is a warning
+ * @throws {UsageError | ExternalError} if a restore would be refused; over SSH, a conflicting etcd is only a warning
  */
 export function rehearseRestore(options: RestoreOptions, io: Io): Promise<void> {
-  return withRestore("read", options, io, rehearse);
+  return withRestore("read", options, io, dryRunRestore);
 }
 
 async function withRestore<T>(
@@ -354,7 +362,7 @@ async function withRestore<T>(
         run(deployment, onChange, progress),
       ),
     ),
-  ).catch(explainAccess);
+  ).catch(throwAccessError);
 }
 
 function sourceOf(files: readonly [string, ...string[]]): RestoreRequest {

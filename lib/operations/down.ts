@@ -13,7 +13,7 @@ import { trackChanges } from "./track-changes";
 export interface DownOptions extends Omit<ClusterOptions, "timeout"> {
   /** Delete the data of the members. On AWS, it is always deleted. @default false */
   readonly deleteData?: boolean | undefined;
-  /** @default false */
+  /** Delete the cluster's backups. @default false */
   readonly deleteBackups?: boolean | undefined;
 }
 
@@ -33,7 +33,8 @@ export async function down(options: DownOptions, io: Io): Promise<DownResult> {
   const { deleteData = false, deleteBackups = false } = options;
   const { onLine, signal } = io;
   const cluster = await loadCluster(options);
-  const [target, traits] = [await targetOf(cluster), TRAITS[cluster.target]];
+  const target = await targetOf(cluster);
+  const traits = TRAITS[cluster.target];
   const open = openOptions(options, io, traits.stepTimeoutMs);
 
   const result = await trackChanges((onChange) =>

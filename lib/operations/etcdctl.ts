@@ -119,7 +119,7 @@ function environmentFor(connection: EtcdctlConnection, flags: readonly string[])
   };
 }
 
-/** `ETCDCTL_COMMAND_TIMEOUT` for `--command-timeout=1m`. */
+/** Returns the environment variable for an etcdctl flag, e.g. `ETCDCTL_COMMAND_TIMEOUT` for `--command-timeout=1m`. */
 function variableOf(flag: string): string {
   const name = flag.startsWith("-w") ? "write-out" : flag.replace(/^-+|=.*/gs, "");
   return `ETCDCTL_${name.replaceAll("-", "_").toUpperCase()}`;
@@ -127,7 +127,11 @@ function variableOf(flag: string): string {
 
 const isDenied = (errors: string): boolean => errors.includes("etcdserver: permission denied");
 
-/** @param options select the cluster. @default - any release */
+/**
+ * Finds or downloads etcdctl or etcdutl for the cluster's etcd release.
+ *
+ * @param options select the cluster. @default - any release
+ */
 async function findProgram(
   program: "etcdctl" | "etcdutl",
   options: DeployedOptions | undefined,
@@ -138,14 +142,14 @@ async function findProgram(
   return resolveProgram(program, { hasDefinition: false, ...source, signal, onProgress: printNotice });
 }
 
-/** The etcdctl that is already on this machine, for example in the cache. */
+/** Returns the path of an etcdctl that is already on this machine, e.g. in the cache. Downloads nothing. */
 export async function installedEtcdctl(options: EndpointOptions): Promise<string | undefined> {
   const source = await releaseOf(options, undefined).catch(ignoreOwnError);
   const found = await resolveProgram("etcdctl", { ...source, offline: true }).catch(ignoreOwnError);
   return found !== undefined && existsSync(found.file) ? found.file : undefined;
 }
 
-/** The release of the cluster, and where to get it. */
+/** Returns the cluster's etcd release, and where to get it. */
 async function releaseOf(
   options: DeployedOptions,
   outputs: ClusterOutputs | undefined,
@@ -172,7 +176,10 @@ function splitArguments(args: readonly string[]): { flags: readonly string[]; wo
   };
 }
 
-/** Requires --all-keys to delete everything, because the key may be an empty variable of a script. */
+/**
+ * Rejects unsupported or dangerous etcdctl flags. Requires --all-keys to delete everything, because the key may be an
+ * empty variable of a script.
+ */
 function checkFlags(
   flags: readonly string[],
   words: readonly string[],
@@ -202,29 +209,36 @@ interface ResolvedMembers extends ResolvedEndpoints {
   readonly selected?: readonly string[];
 }
 
-/** If `--endpoints` contains only members of the cluster, its certificates are used. */
+/**
+ * Resolves the endpoints and credentials for etcdctl. If `--endpoints` lists only members of the deployed cluster, that
+ * cluster's certificates are used.
+ */
 async function resolveMembers(options: EtcdctlOptions): Promise<ResolvedMembers> {
   const variables = etcdctlVariables(process.env);
   const { endpoints, ...ofCluster } = options;
   if (endpoints !== undefined) {
     const deployed = await resolveEndpoints(ofCluster, etcdctlVariables({})).catch(() => undefined);
-    const addresses = deployed?.tls && parseEndpoints(deployed.cluster).map(({ url }) => localAddress(url));
+    const addresses =
+      deployed?.tls && parseEndpoints(deployed.cluster).map(({ url }) => normalizedAddress(url));
     const given = parseEndpoints({ endpoints: splitEndpoints(endpoints).map(overTls) }).map(({ url }) => url);
-    if (deployed !== undefined && given.every((endpoint) => addresses?.includes(localAddress(endpoint)))) {
+    if (
+      deployed !== undefined &&
+      given.every((endpoint) => addresses?.includes(normalizedAddress(endpoint)))
+    ) {
       return { ...deployed, selected: given };
     }
   }
   return resolveEndpoints(options, variables);
 }
 
-function localAddress(endpoint: string): string {
+function normalizedAddress(endpoint: string): string {
   const { host, port } = addressOf(endpoint);
   return host === "localhost" ? `127.0.0.1:${port}` : `${host}:${port}`;
 }
 
 /**
- * Returns a voting member that has a leader and no alarm, or else any member that responds: a snapshot does not need a
- * quorum.
+ * Returns the endpoint of a voting member that has a leader and no alarm, or else of any member that responds: a
+ * snapshot does not need a quorum.
  *
  * @throws {ExternalError} if no member responds
  */

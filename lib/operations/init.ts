@@ -4,9 +4,10 @@ import { dirname, join, relative, resolve } from "node:path";
 import { stringify } from "yaml";
 import { TARGETS, type Target } from "../cluster/cluster";
 import { examine } from "../cluster/define";
+import { DEFAULT_RELEASE } from "../cluster/etcd-release";
 import { TRAITS } from "../cluster/traits";
 import { DEFAULT_DEFINITION_FILE } from "../common/advice";
-import { orUndefined, UsageError } from "../common/errors";
+import { tryOrUndefined, UsageError } from "../common/errors";
 import { explainSystemError, quoteForShell, singleQuoted } from "../common/messages";
 import { packageManifest, packageRoot } from "../common/package-root";
 import { definitionFile } from "../project/definition-file";
@@ -51,12 +52,14 @@ export interface NewProject {
  */
 export function init(name: string, target: Target): NewProject {
   checkName(name);
-  const { needsCdktf } = TRAITS[target];
-  const installed = orUndefined(() => findModules("."));
+  const { needsCdktf, isOnThisMachine } = TRAITS[target];
+  const installed = tryOrUndefined(() => findModules("."));
   const modules = installed ?? (needsCdktf ? "node_modules" : undefined);
   const packageFolder = modules && `${modules}/cdktf-etcd`;
 
-  const values = { name: stringify(name).trim(), target, [target]: true, packageFolder };
+  // A local cluster takes any supported etcd that is installed.
+  const release = isOnThisMachine ? undefined : DEFAULT_RELEASE;
+  const values = { name: stringify(name).trim(), target, [target]: true, packageFolder, release };
   const definition = renderTemplate("cluster.yaml", values);
   refuseDifferent(DEFAULT_DEFINITION_FILE, (text) => text === definition);
   const files = new Map([[DEFAULT_DEFINITION_FILE, definition]]).set(".gitignore", `${IGNORED.join("\n")}\n`);
@@ -100,12 +103,15 @@ function checkName(name: string): void {
   }
 }
 
-/** Unlike `existsSync`, this also finds a broken link. */
-const exists = (file: string): boolean => orUndefined(() => lstatSync(file)) !== undefined;
+/** Whether the path exists. Unlike `existsSync`, this also finds a broken link. */
+const exists = (file: string): boolean => tryOrUndefined(() => lstatSync(file)) !== undefined;
 
-/** A link counts as empty, because Git does not follow one to read .gitignore. */
+/**
+ * Returns a file's text, or "" if it cannot be read. A link counts as empty, because Git does not follow one to read
+ * .gitignore.
+ */
 const textOf = (file: string): string =>
-  orUndefined(() => (lstatSync(file).isFile() ? readFileSync(file, "utf8") : "")) ?? "";
+  tryOrUndefined(() => (lstatSync(file).isFile() ? readFileSync(file, "utf8") : "")) ?? "";
 
 function refuseDifferent(file: string, isOurs: (text: string) => boolean): void {
   if (exists(file) && !isOurs(textOf(file))) {
@@ -113,14 +119,21 @@ function refuseDifferent(file: string, isOurs: (text: string) => boolean): void 
   }
 }
 
-/** Searches the same folders as `npx`, which would ask the registry for a command that it does not find. */
+/**
+ * Returns the nearest node_modules, in `folder` or above it, that has the command `cdktf-etcd`. Searches the same
+ * folders as `npx`, which would ask the registry for a command that it does not find.
+ */
 function findModules(folder: string): string | undefined {
-  const [modules, parent] = [join(folder, "node_modules"), join(folder, "..")];
+  const modules = join(folder, "node_modules");
+  const parent = join(folder, "..");
   if (existsSync(join(modules, ".bin", "cdktf-etcd"))) return modules;
   return resolve(parent) === resolve(folder) ? undefined : findModules(parent);
 }
 
-/** The app must be in the same node_modules as CDKTF, so a project without this package gets a copy. */
+/**
+ * Returns the npm commands that install CDKTF in the project. The app must be in the same node_modules as CDKTF, so a
+ * project without this package gets a copy.
+ */
 function installCommands(installed: string | undefined): string[] {
   const { version, peerDependencies } = packageManifest();
   const peers = Object.entries(peerDependencies).map(([name, range]) => `'${name}@${range}'`);

@@ -1,4 +1,6 @@
-/** The command `maintain`: what is safe without a person. It never applies the definition, and starts no member. */
+/**
+ * The command `maintain`: tasks that are safe to run unattended. It never applies the definition, and starts no member.
+ */
 import { unfinishedRestoreError } from "../backups/restore";
 import { formatCount, formatTime } from "../backups/select";
 import { votersOf } from "../changes/cluster-state";
@@ -14,7 +16,7 @@ import { counted, explainSystemError, humanizeBytes, joinAnd, oneLine } from "..
 import { formatDay } from "../common/time";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { deployedOutputs } from "../connection/deployed";
-import { dueForPerson, dueLeaves } from "../pki/due";
+import { dueForManualRenewal, dueLeaves } from "../pki/due";
 import { authoritiesOf, listCertificates } from "../pki/inventory";
 import { reissue } from "../pki/issue";
 import { planPki, type LeafPlan } from "../pki/plan";
@@ -38,31 +40,31 @@ export interface MaintainOptions
 
 export interface MaintenanceTask {
   readonly task: "certificates" | "defragmentation" | "backup drill" | "verification";
-  /** `failed` if it has problems. */
+  /** Result of the task: `failed` if `problems` is not empty. */
   readonly outcome: "ok" | "skipped" | "failed";
-  /** One line. */
+  /** One-line description of the result. */
   readonly summary: string;
-  /** What needs a person, and what to do. */
+  /** Problems that need manual action, each with its remedy. */
   readonly problems: readonly Diagnostic[];
   /** The first finding of each check that only warns. */
   readonly warnings: readonly Diagnostic[];
 }
 
 export interface MaintainIo extends Io {
-  /** Is called when a task has ended. */
+  /** Called when a task has ended. */
   readonly onTask?: ((task: MaintenanceTask) => void) | undefined;
 }
 
 type Result = Partial<Pick<MaintenanceTask, "problems" | "warnings">> & { summary: string; isSkipped?: true };
 type Options = MaintainOptions & Pick<ConnectionOptions, "deployed">;
 
-/** The same wait before each member as in `defrag`. */
+/** How long to wait for a healthy cluster before each member is defragmented, as in `defrag`. */
 const HEALTH_TIMEOUT_MS = 60_000;
 
 /**
  * Renews certificates, defragments, tests the latest backup, and verifies. A task that fails does not stop the others.
  *
- * @returns the four tasks; the cluster needs a person if any has failed
+ * @returns the four tasks; the cluster needs manual action if any has failed
  * @throws {DefinitionError} with all errors in the definition
  * @throws {ExternalError} before any task, if the cluster is not deployed, is locked, or has an unfinished restore
  */
@@ -118,7 +120,7 @@ async function renewCertificates(
   if (!hasManagedPki(cluster)) return { summary: "not managed by cdktf-etcd", isSkipped: true };
 
   const pki = planPki(cluster);
-  const problems = dueForPerson(listCertificates(cluster), pki);
+  const problems = dueForManualRenewal(listCertificates(cluster), pki);
   const isRotating = rotationOf(pki) !== undefined;
   const copies = isRotating ? undefined : deployment.certificates();
   const due = dueLeaves(pki, copies?.members ?? options.deployed?.members.map(({ name }) => name) ?? []);
@@ -140,7 +142,11 @@ async function renewCertificates(
   return { summary: done || nothing, problems: [...problems, ...notInstalled] };
 }
 
-/** @param deploy the command that installs renewed certificates */
+/**
+ * Returns the problem to report for certificates that are due, but that this run cannot renew.
+ *
+ * @param deploy the command that installs renewed certificates
+ */
 function notRenewed(due: readonly LeafPlan[], why: string, deploy: "up" | "pki rotate-ca"): Diagnostic {
   const owners = joinAnd([...new Set(due.map(({ owner }) => owner))]);
   return {
@@ -157,7 +163,10 @@ function renewalSummary(renewed: number, folder: string, installed: readonly str
   return parts.join(", ");
 }
 
-/** Uses the limits at which `verify` advises it. The verification reports members that do not respond. */
+/**
+ * Defragments the members for which `verify` would advise it. Does nothing if a member does not respond; the
+ * verification task reports that.
+ */
 function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
   return withMembers(options, io.signal, async (client, connection): Promise<Result> => {
     const skip = (summary: string): Result => ({ summary, isSkipped: true });
@@ -166,8 +175,9 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
       return skip("not all members are healthy");
     }
 
-    const isWorthIt = (member: MemberStatus): boolean => checkFragmentation(member).outcome === "warned";
-    if (!members.some((member) => member && isWorthIt(member))) return { summary: "not needed" };
+    const shouldDefragment = (member: MemberStatus): boolean =>
+      checkFragmentation(member).outcome === "warned";
+    if (!members.some((member) => member && shouldDefragment(member))) return { summary: "not needed" };
 
     const listed = (await client.hedged(listMembers)).value;
     const voters = votersOf(listed);
@@ -177,7 +187,7 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
       return skip("not all members are in the definition");
     }
 
-    const settings = { ...io, timeoutMs: HEALTH_TIMEOUT_MS, allowDowntime: false, isWorthIt };
+    const settings = { ...io, timeoutMs: HEALTH_TIMEOUT_MS, allowDowntime: false, shouldDefragment };
     const results = await defragment(client, connection, settings);
     const done = results.filter(({ skipped }) => skipped === undefined);
     const freedBytes = done.reduce((sum, { bytesBefore, bytesAfter }) => sum + bytesBefore - bytesAfter, 0);
@@ -186,7 +196,10 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
   });
 }
 
-/** The verification reports backups that are missing or too old. */
+/**
+ * Tests the latest regular backup, if any, with a trial restore. The verification task reports backups that are missing
+ * or too old.
+ */
 async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
   const { backups } = await listBackups(options, io);
   if (!backups.some(({ kind }) => kind === "regular")) return { summary: "no backup yet", isSkipped: true };
@@ -201,12 +214,15 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
 }
 
 /**
+ * Verifies the cluster, and sorts the findings into problems and warnings.
+ *
  * @param dueBy certificates that were due at this time are problems; later ones are left to the next run. Undefined if
- * the first task has already failed.
+ * the certificates task has already failed.
  */
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
   const { report, isHealthy } = await verifyCluster(options, io);
-  const [problems, warnings]: [Diagnostic[], Diagnostic[]] = [[], []];
+  const problems: Diagnostic[] = [];
+  const warnings: Diagnostic[] = [];
 
   for (const { id, title, outcome, results } of report.checks) {
     const findings = (selected: typeof outcome): Diagnostic[] =>

@@ -24,12 +24,14 @@ import {
 import { backupsToVerify } from "./backup-report";
 
 export interface Verification {
-  /** Whether the command succeeds. */
+  /** Whether the report's verdict is `healthy`. Otherwise, the command fails. */
   readonly isHealthy: boolean;
   readonly report: VerificationReport;
-  /** What to do, if this machine cannot reach the private network in which it has deployed the cluster. */
+  /**
+   * The error to report, with advice, if this machine has deployed the cluster but cannot reach its private network.
+   */
   readonly notVerified?: ExternalError | undefined;
-  /** Undefined if the endpoints are not those of a deployed cluster. */
+  /** Outputs of the deployed cluster. Undefined if the endpoints are not those of a deployed cluster. */
   readonly outputs?: ClusterOutputs | undefined;
   /** Members that were not checked, because they are still joining. */
   readonly joining: readonly ExpectedMember[];
@@ -48,7 +50,7 @@ export interface WaitDisplay {
 }
 
 export interface VerifyProgress extends Progress {
-  /** @default - the wait is not shown */
+  /** Starts a progress display for the wait until the cluster is healthy. @default - the wait is not shown */
   readonly showWait?: ((connection: ClusterConnection, timeoutMs: number) => WaitDisplay) | undefined;
 }
 
@@ -56,39 +58,47 @@ export interface VerifyClusterOptions
   extends ConnectionOptions, Pick<VerifyOptions, "checks" | "skip" | "strict"> {
   /** How long to retry until the cluster is healthy. @default - the checks run once */
   readonly waitMs?: number | "default" | undefined;
-  /** Run by Terraform, whose deploy does not promote new members, or apply `auth` or a new release. */
+  /** Whether Terraform runs this check. Its deploy does not promote new members, or apply `auth` or a new release. */
   readonly postDeploy?: boolean | undefined;
 }
 
-/** Enough if no instance has to boot. */
+/** Default time to wait for a healthy cluster. It is enough if no instance has to boot. */
 export const DEFAULT_WAIT_MS = 60_000;
-/** A new instance boots, waits for its volume and downloads etcd. */
+/**
+ * Default time to wait for a healthy cluster on AWS, where a new instance boots, waits for its volume and downloads
+ * etcd.
+ */
 const DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS = 600_000;
 /**
- * Until an instance responds, a booting machine and a firewall look the same. Amazon Linux 2023 boots in less than a
- * minute.
+ * How long to wait for any response before the cluster counts as unreachable. Until an instance responds, a booting
+ * machine and a firewall look the same. Amazon Linux 2023 boots in less than a minute.
  */
 const UNREACHABLE_AFTER_MS = 90_000;
 
-/** @throws {ExternalError} if the operator's certificate or key is missing */
+/**
+ * Connects to the cluster and runs the checks. With `waitMs`, retries until the cluster is healthy or the time is up.
+ *
+ * @throws {ExternalError} if the operator's certificate or key is missing
+ */
 export async function verifyCluster(
   options: VerifyClusterOptions,
   io: VerifyProgress,
 ): Promise<Verification> {
   try {
     return await withEndpoints(options, io.signal, async (all, outputs) => {
-      const connection = options.postDeploy === true ? await withoutJoiningMembers(beforeRoll(all)) : all;
+      const connection =
+        options.postDeploy === true ? await withoutJoiningMembers(withRollPending(all)) : all;
       const checked = await runChecks(connection, outputs, options, io);
       const report = await withPkiCertificates(checked, outputs, options);
 
       const isUnreachable = report.verdict === "unreachable";
       const aws = isUnreachable && options.afterDeploy === true ? outputs?.aws : undefined;
       const fix = aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true";
-      const wayOut = `${fix} (see docs/aws.md#your-machine), or use a machine with a route to the members`;
+      const accessAdvice = `${fix} (see docs/aws.md#your-machine), or use a machine with a route to the members`;
       return {
         isHealthy: report.verdict === "healthy",
         report,
-        notVerified: aws && (await notVerified("no member is reachable", wayOut, options)),
+        notVerified: aws && (await notVerifiedError("no member is reachable", accessAdvice, options)),
         outputs,
         joining: connection.expectation?.joining ?? [],
         outdated: outdatedMembers(outputs),
@@ -98,7 +108,7 @@ export async function verifyCluster(
     });
   } catch (error) {
     if (options.afterDeploy !== true || !(error instanceof MissingCredentials)) throw error;
-    throw await notVerified(error.message, "copy each missing file from a machine that has it", options);
+    throw await notVerifiedError(error.message, "copy each missing file from a machine that has it", options);
   }
 }
 
@@ -113,18 +123,18 @@ function earliestExpiry({ certificates = [] }: VerificationReport): Date | undef
   return new Date(Math.min(...certificates.map(({ expiresAt }) => +expiresAt)));
 }
 
-function beforeRoll(connection: ClusterConnection): ClusterConnection {
+function withRollPending(connection: ClusterConnection): ClusterConnection {
   if (connection.expectation === undefined) return connection;
   return { ...connection, expectation: { ...connection.expectation, isRollPending: true } };
 }
 
-async function notVerified(reason: string, wayOut: string, options: ConnectionOptions) {
+async function notVerifiedError(reason: string, accessAdvice: string, options: ConnectionOptions) {
   const deployed = await (await import("../connection/deployed.js")).deployedOutputs(options);
   const { auth, postDeployCheck = true } = (await definitionOf(deployed, options)) ?? {};
 
   const remedy = [
     "the resources exist, and only the check is missing",
-    `${wayOut}; then run the same command again`,
+    `${accessAdvice}; then run the same command again`,
   ];
   // A machine that cannot verify the cluster cannot have applied `auth` either.
   if (auth !== undefined) remedy.push(authReminder(auth, commandFor("roll")));
@@ -135,7 +145,10 @@ async function notVerified(reason: string, wayOut: string, options: ConnectionOp
   });
 }
 
-/** Adds the certificates in `pki/` that no connection shows. For members, only the served ones count. */
+/**
+ * Adds the CA and client certificates in `pki/` to the report. Members' certificates are not added, because only the
+ * ones that they serve count.
+ */
 async function withPkiCertificates(
   report: VerificationReport,
   outputs: ClusterOutputs | undefined,
@@ -155,8 +168,8 @@ async function withPkiCertificates(
 }
 
 /**
- * A deploy to AWS creates the machines of new members, but does not promote them. Excludes learners, and members that
- * are not in the member list yet, from the checks. Excludes none if no member responds, as at the first deploy.
+ * Excludes learners, and members that are not in the member list yet, from the checks. A deploy to AWS creates the
+ * machines of new members, but does not promote them. Excludes none if no member responds, as at the first deploy.
  */
 async function withoutJoiningMembers(connection: ClusterConnection): Promise<ClusterConnection> {
   const { expectation, signal } = connection;

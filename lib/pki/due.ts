@@ -1,15 +1,16 @@
-/** What is due for renewal in `pki/`, for runs without a person. */
+/** Finds the certificates in `pki/` that are due for renewal, for unattended runs of `maintain`. */
 import { OPERATOR } from "../cluster/pki-layout";
 import { type Diagnostic } from "../common/errors";
 import { formatDay } from "../common/time";
-import { endsSoon, isSignedByAny, lifetimeOf, namesOf } from "../x509/facts";
-import { endsWithItsCa, examineLeaf } from "./examine";
+import { expiresSoon, isSignedByAny, lifetimeOf, namesOf } from "../x509/facts";
+import { expiresWithItsCa, examineLeaf } from "./examine";
 import { authoritiesOf, type ListedCertificate } from "./inventory";
 import { clientPlan, memberPlans, type LeafPlan, type Pki } from "./plan";
 
 /**
- * The certificates of these members and of the operator that are due. They keep their names and lifetime, because the
- * definition may have edits that are not deployed. A certificate that our CA has not signed is not trusted.
+ * Returns the certificates of these members and of the operator that are due for renewal. They keep their names and
+ * lifetime, because the definition may have edits that are not deployed. Certificates that our CA has not signed are
+ * skipped, because their content cannot be trusted.
  */
 export function dueLeaves(pki: Pki, members: readonly string[]): LeafPlan[] {
   const { layout, now } = pki;
@@ -19,20 +20,26 @@ export function dueLeaves(pki: Pki, members: readonly string[]): LeafPlan[] {
     const authority = authorities[leaf.plane];
     const { certificate } = examineLeaf(leaf, authority, pki);
     if (!certificate || !isSignedByAny([certificate], authority.trusted)) return [];
-    const isDue = endsSoon(certificate, now) && !endsWithItsCa(certificate, authority);
+    const isDue = expiresSoon(certificate, now) && !expiresWithItsCa(certificate, authority);
     return isDue ? { ...leaf, names: namesOf(certificate), lifetimeMs: lifetimeOf(certificate) } : [];
   });
 }
 
-/** The CAs and the applications' certificates that expire soon or have expired. Others must get their new files. */
-export function dueForPerson(listed: readonly ListedCertificate[], { advice, now }: Pki): Diagnostic[] {
+/**
+ * Reports CAs and application certificates that expire soon or have expired. They are not renewed automatically,
+ * because the user must distribute the new files.
+ */
+export function dueForManualRenewal(
+  listed: readonly ListedCertificate[],
+  { advice, now }: Pki,
+): Diagnostic[] {
   return listed.flatMap(({ certificate, certFile, purpose, owner, problems }) => {
     const isApplication = purpose === "client" && owner !== OPERATOR;
     const remedy = `${advice.renew(owner)}, and give ${owner} its new files; if ${owner} is no longer used, delete its files`;
     if (isApplication && certificate === undefined) {
       return { message: problems[0]?.message ?? certFile, remedy };
     }
-    if (certificate?.endsSoon !== true) return [];
+    if (certificate?.expiresSoon !== true) return [];
 
     const { notAfter, endsWithCa } = certificate;
     const isExpired = notAfter < now;

@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { formatDays } from "../cluster/units";
-import { canonicalName, endOf, isSignedBy, lifetimeOf, namesOf } from "../x509/facts";
+import { canonicalName, expiresAt, isSignedBy, lifetimeOf, namesOf } from "../x509/facts";
 import {
   certificateProblems,
   isPemFile,
@@ -17,21 +17,21 @@ import type { Signer } from "./make-certificate";
 import type { AuthorityPlan, LeafPlan, Pki } from "./plan";
 import { usagesOf } from "./profile";
 
-/** A CA. */
+/** A CA as it was found on disk, with its problems. */
 export interface Authority {
   readonly plan: AuthorityPlan;
   /** All certificates in its file: while a CA is replaced, these are the old one and the new one. */
   readonly trusted: readonly X509Certificate[];
-  /** The certificate that belongs to its key, or the first one. */
+  /** The certificate that matches the CA's key, or else the first in the file. */
   readonly certificate: X509Certificate | undefined;
-  /** Undefined if the key is kept elsewhere, or does not belong to a certificate. */
+  /** The certificate and key to sign with. Undefined if the key is kept elsewhere, or matches no certificate. */
   readonly signer: Signer | undefined;
   readonly problems: readonly FileProblem[];
   /** Why the key cannot be read. This is only a problem if the CA has to sign certificates. */
   readonly keyProblem: FileProblem | undefined;
 }
 
-/** A certificate that a CA has signed. */
+/** A member's or client's certificate as it was found on disk, with its problems. */
 export interface Leaf {
   readonly plan: LeafPlan;
   readonly certificate: X509Certificate | undefined;
@@ -65,7 +65,11 @@ export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: Pki):
   return { plan, trusted, certificate, signer, problems, keyProblem };
 }
 
-/** @param authority the CA that must have signed the certificate. Problems of the CA itself are not repeated. */
+/**
+ * Reads a certificate and its key, and checks them against the plan.
+ *
+ * @param authority the CA that must have signed the certificate. Problems of the CA itself are not repeated.
+ */
 export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, now }: Pki): Leaf {
   const [cert, key] = [plan.certFile, plan.keyFile].map((file) => readPemFile(file, undefined, projectDir));
   const problems = tlsProblems({ cert, key });
@@ -101,7 +105,10 @@ export function withRemovedNames(leaf: Leaf): Leaf {
   return { ...leaf, problems: [problemOf("unsuitable", leaf.plan.certFile, fault)] };
 }
 
-/** Reports a certificate from before an edit of `tls.lifetime`. It is still valid, so this needs no missing CA key. */
+/**
+ * Adds a problem if a certificate's lifetime differs from `tls.lifetime`. Skips this if the CA key is missing, because
+ * the certificate is still valid.
+ */
 export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs }: Pki): Leaf {
   const { plan, certificate, problems } = leaf;
   if (!certificate || !authority.signer || problems.length > 0) return leaf;
@@ -109,17 +116,17 @@ export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs
   const actualMs = lifetimeOf(certificate);
   // Certificates have no fractions of seconds.
   if (Math.abs(actualMs - lifetimeMs) < 1000) return leaf;
-  if (actualMs < lifetimeMs && endsWithItsCa(certificate, authority)) return leaf;
+  if (actualMs < lifetimeMs && expiresWithItsCa(certificate, authority)) return leaf;
 
   const fault = `has a lifetime of ${formatDays(actualMs)}, not ${formatDays(lifetimeMs)}`;
   return { ...leaf, problems: [problemOf("unsuitable", plan.certFile, fault)] };
 }
 
-/** Whether the certificate ends with its CA, so that a new one would not last longer. */
-export function endsWithItsCa(certificate: X509Certificate, { trusted, signer }: Authority): boolean {
+/** Whether the certificate expires with its CA, so that a new one would not last longer. */
+export function expiresWithItsCa(certificate: X509Certificate, { trusted, signer }: Authority): boolean {
   const issuer = trusted.find((ca) => isSignedBy(certificate, ca));
   const next = signer?.certificate ?? issuer;
-  return issuer !== undefined && issuer === next && endOf(certificate) >= endOf(issuer);
+  return issuer !== undefined && issuer === next && expiresAt(certificate) >= expiresAt(issuer);
 }
 
 /** All problems of a certificate and its key in one line: `does not exist; is not valid for …`. */
@@ -127,7 +134,7 @@ export function reasons(certFile: string, problems: readonly FileProblem[]): str
   return problems.map(({ about, message }) => (about?.title === certFile ? about.fault : message)).join("; ");
 }
 
-/** Keys that other users can read. `up` and `pki init` restrict them; plans and lists only report them. */
+/** Reports a key that other users can access. `up` and `pki init` fix its mode; plans and lists only report it. */
 export function modeProblems({ keyFile }: AuthorityPlan | LeafPlan, { projectDir }: Pki): FileProblem[] {
   if (!isOpenToOthers(join(projectDir, keyFile))) return [];
   return [problemOf("unsuitable", keyFile, "is accessible to other users", `run chmod 600 ${keyFile}`)];

@@ -12,7 +12,7 @@ import {
 import { access } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { KeyPairFiles } from "../cluster/pki-layout";
-import { ExternalError, orUndefined } from "../common/errors";
+import { ExternalError, tryOrUndefined } from "../common/errors";
 import { tryLock } from "../common/lock-file";
 import { explainSystemError } from "../common/messages";
 import { pollUntil } from "../common/poll";
@@ -25,7 +25,7 @@ const KEY_MODE = 0o600;
 const CERTIFICATE_MODE = 0o644;
 const FOLDER_MODE = 0o700;
 
-/** A run holds the lock only while it writes, which takes about a second. */
+/** How long to wait for the folder's lock. A run holds it only while it writes, which takes about a second. */
 const LOCK_WAIT = { timeoutMs: 30_000, intervalMs: 50 };
 
 /**
@@ -39,7 +39,7 @@ export async function withPkiFolder<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   const folder = join(pki.projectDir, pki.layout.folder);
-  explained(() => {
+  explainErrors(() => {
     makeFolder(folder);
     ignoreInGit(dirname(folder));
   });
@@ -47,7 +47,7 @@ export async function withPkiFolder<T>(
   if (await access(folder, constants.W_OK).catch(() => true)) return work();
 
   const lockFile = join(folder, ".lock");
-  const takeLock = (): boolean => explained(() => tryLock(lockFile)) === undefined;
+  const takeLock = (): boolean => explainErrors(() => tryLock(lockFile)) === undefined;
   if (!(await pollUntil(takeLock, { ...LOCK_WAIT, signal }))) {
     throw new ExternalError(`${pki.layout.folder} is being changed by another run`, {
       remedy: "wait until that run has finished, then run the same command again",
@@ -57,7 +57,7 @@ export async function withPkiFolder<T>(
   try {
     const targetFile = join(pki.projectDir, pki.layout.targetFile);
     if (pki.target !== "local" && !existsSync(targetFile)) {
-      explained(() => replaceFile(targetFile, `${pki.target}\n`, CERTIFICATE_MODE));
+      explainErrors(() => replaceFile(targetFile, `${pki.target}\n`, CERTIFICATE_MODE));
     }
     return await work();
   } finally {
@@ -67,7 +67,7 @@ export async function withPkiFolder<T>(
 
 /** Saves the certificate of a new CA before its key, so that {@link finishAuthority} can complete a killed run. */
 export function writeAuthority(files: KeyPairFiles, pem: PemPair): void {
-  explained(() => replaceFile(`${files.certFile}.new`, pem.certificate, CERTIFICATE_MODE));
+  explainErrors(() => replaceFile(`${files.certFile}.new`, pem.certificate, CERTIFICATE_MODE));
   replacePem(files.keyFile, pem.key);
   finishAuthority(files);
 }
@@ -75,22 +75,23 @@ export function writeAuthority(files: KeyPairFiles, pem: PemPair): void {
 /** Gives the certificate of a new CA its final name, once its key is saved. */
 export function finishAuthority({ certFile, keyFile }: KeyPairFiles): void {
   if (existsSync(`${certFile}.new`) && existsSync(keyFile) && !existsSync(certFile)) {
-    explained(() => renameSync(`${certFile}.new`, certFile));
+    explainErrors(() => renameSync(`${certFile}.new`, certFile));
   }
 }
 
 /**
- * Replaces the key before the certificate: after an interruption, the key does not match, and the pair is issued again.
+ * Replaces a certificate and its key. The key is written first: after an interruption, the two do not match, so the
+ * next run issues them again.
  */
 export function replaceLeaf(files: KeyPairFiles, pem: PemPair): void {
-  explained(() => makeFolder(dirname(files.keyFile)));
+  explainErrors(() => makeFolder(dirname(files.keyFile)));
   replacePem(files.keyFile, pem.key);
   replacePem(files.certFile, pem.certificate);
 }
 
 /** Replaces a file of certificates, or a key. */
 export function replacePem(path: string, content: string | Buffer): void {
-  explained(() => replaceFile(path, content, path.endsWith(".crt") ? CERTIFICATE_MODE : KEY_MODE));
+  explainErrors(() => replaceFile(path, content, path.endsWith(".crt") ? CERTIFICATE_MODE : KEY_MODE));
 }
 
 export function isOpenToOthers(keyFile: string): boolean {
@@ -100,7 +101,7 @@ export function isOpenToOthers(keyFile: string): boolean {
 
 /** Makes a key readable for its owner only. Returns whether others could access it. */
 export function restrictToOwner(keyFile: string): boolean {
-  return explained(() => {
+  return explainErrors(() => {
     if (!isOpenToOthers(keyFile)) return false;
     chmodSync(keyFile, KEY_MODE);
     return true;
@@ -109,11 +110,12 @@ export function restrictToOwner(keyFile: string): boolean {
 
 /** Removes temporary files of interrupted runs. */
 export function removeAbandoned(folder: string): void {
-  for (const name of namesIn(folder)) if (STAGED.test(name)) explained(() => rmSync(join(folder, name)));
+  for (const name of namesIn(folder)) if (STAGED.test(name)) explainErrors(() => rmSync(join(folder, name)));
 }
 
 /**
- * Not `recursive: true`, which reports ENOENT on a read-only file system: https://github.com/nodejs/node/issues/47098
+ * Creates a private folder and its parents. Avoids `recursive: true`, which reports ENOENT on a read-only file system:
+ * https://github.com/nodejs/node/issues/47098
  */
 function makeFolder(folder: string): void {
   if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() === true) return;
@@ -127,13 +129,13 @@ function makeFolder(folder: string): void {
   }
 }
 
-/** Sorted; empty if the folder cannot be read. */
+/** Returns the sorted file names in a folder, or an empty list if it cannot be read. */
 export function namesIn(folder: string): string[] {
-  return orUndefined(() => readdirSync(folder).toSorted()) ?? [];
+  return tryOrUndefined(() => readdirSync(folder).toSorted()) ?? [];
 }
 
-/** Explains errors of the operating system. */
-function explained<T>(work: () => T): T {
+/** Runs `work`, and rethrows errors of the operating system with a message for the user. */
+function explainErrors<T>(work: () => T): T {
   try {
     return work();
   } catch (error) {

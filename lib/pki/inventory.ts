@@ -5,12 +5,12 @@ import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError } from "../common/errors";
 import {
-  beginOf,
-  CA_ENDS_SOON_MS,
+  validFrom,
+  CA_EXPIRES_SOON_MS,
   daysUntil,
-  endOf,
-  ENDS_SOON_MS,
-  endsSoon,
+  expiresAt,
+  EXPIRES_SOON_MS,
+  expiresSoon,
   issuerOf,
   namesOf,
   renewalOf,
@@ -18,7 +18,7 @@ import {
 import { isPemFile, readPemFile, type FileProblem } from "../x509/files";
 import { certificatesIn } from "../x509/pem";
 import {
-  endsWithItsCa,
+  expiresWithItsCa,
   examineAuthority,
   examineLeaf,
   modeProblems,
@@ -44,14 +44,18 @@ export function isAbsent({ problems, keyProblem }: Authority): boolean {
 export const hasExpired = ({ problems }: Authority): boolean =>
   problems.some(({ kind }) => kind === "expired");
 
-/** The CAs that have signed certificates. */
+/** Returns the planes (`client`, `peer`) for which a leaf certificate or its key exists, with duplicates. */
 export function planesInUse(pki: Pki): Plane[] {
   return allLeaves(pki)
     .filter(({ certFile, keyFile }) => fileExists(certFile, pki) || fileExists(keyFile, pki))
     .map(({ plane }) => plane);
 }
 
-/** @throws {ExternalError} if there are no certificates, apart from temporary files of an interrupted run */
+/**
+ * Checks that the cluster has at least one certificate or key.
+ *
+ * @throws {ExternalError} if there are no certificates, apart from temporary files of an interrupted run
+ */
 export function assertNotEmpty(pki: Pki): void {
   if (planesInUse(pki).length > 0 || !Object.values(authoritiesOf(pki)).every(isAbsent)) return;
   throw new ExternalError(`no certificates for ${pki.clusterName} yet`, {
@@ -71,7 +75,7 @@ export function applicationLeaves(pki: Pki): LeafPlan[] {
   return [...new Set(owners)].filter((owner) => owner !== OPERATOR).map((owner) => clientLeaf(pki, owner));
 }
 
-/** A certificate without a common name is renewed without one. */
+/** Returns the plan for a client's certificate. A certificate without a common name is renewed without one. */
 export function clientLeaf(
   { layout, projectDir }: Pick<Pki, "layout" | "projectDir">,
   owner: string,
@@ -90,37 +94,37 @@ export interface ListedCertificate {
   /** Name of the member, operator or application; for a CA, of the cluster. */
   readonly owner: string;
   readonly purpose: "client CA" | "peer CA" | LeafPlan["purpose"];
-  /** Relative to the project. */
+  /** Path of the certificate, relative to the project. */
   readonly certFile: string;
   readonly keyFile: string;
   readonly hasKey: boolean;
-  /** Undefined if it is missing or cannot be read. */
+  /** Details of the certificate. Undefined if it is missing or cannot be read. */
   readonly certificate: CertificateFacts | undefined;
-  /** Empty if the certificate is valid. */
+  /** Problems of the certificate and its key. Empty if both are valid. */
   readonly problems: readonly FileProblem[];
 }
 
 export interface CertificateFacts {
   /** Common name of the CA that signed it. */
   readonly issuer: string;
-  /** IP addresses and DNS names. */
+  /** Subject alternative names: IP addresses and DNS names. */
   readonly names: readonly string[];
-  /** Hexadecimal. */
+  /** The serial number, in hexadecimal. */
   readonly serialNumber: string;
   readonly notBefore: Date;
   readonly notAfter: Date;
-  /** Whole days; negative if it has expired. */
+  /** Whole days until expiry; negative if the certificate has expired. */
   readonly daysLeft: number;
-  /** Whether it is in the last third of its life, at most 30 days; a CA, 180 days. */
-  readonly endsSoon: boolean;
-  /** When {@link endsSoon} becomes true. */
+  /** Whether the certificate is in the last third of its lifetime, and has at most 30 days left (a CA: 180 days). */
+  readonly expiresSoon: boolean;
+  /** When {@link expiresSoon} becomes true. */
   readonly renewAt: Date;
   /** Whether it expires together with its CA, so that a new one would not last longer. True for CAs. */
   readonly endsWithCa: boolean;
 }
 
 /**
- * All certificates that exist or are needed, CAs first.
+ * Lists all certificates that exist or are needed, CAs first.
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster
  */
 export function listCertificates(cluster: Cluster, options: PkiOptions = {}): ListedCertificate[] {
@@ -150,17 +154,17 @@ export function listCertificates(cluster: Cluster, options: PkiOptions = {}): Li
 }
 
 function factsOf(certificate: X509Certificate, authority: Authority, { now }: Pki): CertificateFacts {
-  const notAfter = endOf(certificate);
-  const soonMs = certificate.ca ? CA_ENDS_SOON_MS : ENDS_SOON_MS;
+  const notAfter = expiresAt(certificate);
+  const soonMs = certificate.ca ? CA_EXPIRES_SOON_MS : EXPIRES_SOON_MS;
   return {
     issuer: issuerOf(certificate),
     names: namesOf(certificate),
     serialNumber: certificate.serialNumber,
-    notBefore: beginOf(certificate),
+    notBefore: validFrom(certificate),
     notAfter,
     daysLeft: daysUntil(notAfter, now),
-    endsSoon: endsSoon(certificate, now, soonMs),
+    expiresSoon: expiresSoon(certificate, now, soonMs),
     renewAt: renewalOf(certificate, soonMs),
-    endsWithCa: endsWithItsCa(certificate, authority),
+    endsWithCa: expiresWithItsCa(certificate, authority),
   };
 }

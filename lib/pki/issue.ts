@@ -4,12 +4,12 @@ import type { Cluster } from "../cluster/cluster";
 import { checkClientNames, rejectSharedNames, type KeyPairFiles } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { endOf, endsSoon } from "../x509/facts";
+import { expiresAt, expiresSoon } from "../x509/facts";
 import { summarize, type FileProblem } from "../x509/files";
 import { UPDATE_PKI } from "./advice";
 import {
   droppedNames,
-  endsWithItsCa,
+  expiresWithItsCa,
   examineAuthority,
   examineLeaf,
   modeProblems,
@@ -44,11 +44,11 @@ import { authorityProblems, leafProblems, otherTargetProblems } from "./validate
 
 /** What was done with a certificate and its key. */
 export interface PkiStep {
-  /** `restricted`: only the mode of the key was fixed. */
+  /** The action taken. `restricted` means that only the key's file mode was fixed. */
   readonly kind: "created" | "kept" | "reissued" | "restricted";
-  /** Its certificate, relative to the project. */
+  /** Path of the certificate, relative to the project. */
   readonly certFile: string;
-  /** Undefined for certificates that were kept or asked for. */
+  /** Why the certificate was reissued. Undefined if it is new, was kept, or was simply renewed on request. */
   readonly reason: string | undefined;
   readonly endsAt: Date;
 }
@@ -72,13 +72,13 @@ export interface PkiWriteOptions extends PkiOptions {
  */
 export async function ensurePki(cluster: Cluster, options: PkiWriteOptions = {}): Promise<PkiStep[]> {
   const pki = planPki(cluster, options);
-  return issueAll(pki, { leaves: pki.leaves, replaceValid: false, authorities: true }, options);
+  return issueAll(pki, { leaves: pki.leaves, replaceValid: false, createMissingCas: true }, options);
 }
 
-/** What {@link ensurePki} would change. It writes nothing, and throws the same errors. */
+/** Returns what {@link ensurePki} would change. It writes nothing, and throws the same errors. */
 export function previewPki(cluster: Cluster): PkiChange[] {
   const pki = planPki(cluster);
-  const work = { leaves: pki.leaves, replaceValid: false, authorities: true };
+  const work = { leaves: pki.leaves, replaceValid: false, createMissingCas: true };
   const { authorities, leaves, mustCreate } = examineAll(pki, work);
   const restriction = ({ plan: files }: Authority | Leaf): PkiChange[] =>
     modeProblems(files, pki).map(() => ({
@@ -131,16 +131,20 @@ export async function issueCertificates(
   return issueLeaves(pki, leaves, options);
 }
 
-/** Issues those of these certificates that are missing or invalid. */
+/** Issues each of these certificates if it is missing or invalid. */
 export const issueLeaves = (pki: Pki, leaves: LeafPlan[], options: PkiWriteOptions): Promise<PkiStep[]> =>
-  issueAll(pki, { leaves, replaceValid: false, authorities: false }, options);
+  issueAll(pki, { leaves, replaceValid: false, createMissingCas: false }, options);
 
 export interface RenewRequest {
-  /** Members, applications or `operator`. */
+  /** Owners of the certificates to renew: members, applications or `operator`. */
   readonly names?: readonly string[] | undefined;
-  /** All certificates. @default false */
+  /** Whether to renew all certificates. @default false */
   readonly all?: boolean | undefined;
-  /** Without names: certificates that expire within this time. @default - a third of their life, up to 30 days */
+  /**
+   * Renews the certificates that expire within this time. Ignored if `names` or `all` is set.
+   *
+   * @default - a third of their life, up to 30 days
+   */
   readonly withinMs?: number | undefined;
 }
 
@@ -176,23 +180,21 @@ export async function renewCertificates(
   const expired = names.length > 0 ? [] : Object.values(authorities).filter(hasExpired);
   refuse(expired.flatMap((authority) => authorityProblems(authority, true, pki)));
 
-  const endsInTime = (leaf: LeafPlan): boolean => {
+  const isDue = (leaf: LeafPlan): boolean => {
     const authority = authorities[leaf.plane];
     const { certificate } = examineLeaf(leaf, authority, pki);
-    if (certificate === undefined || endsWithItsCa(certificate, authority)) return false;
-    if (withinMs === undefined) return endsSoon(certificate, pki.now);
-    return endOf(certificate).getTime() - pki.now.getTime() <= withinMs;
+    if (certificate === undefined || expiresWithItsCa(certificate, authority)) return false;
+    if (withinMs === undefined) return expiresSoon(certificate, pki.now);
+    return expiresAt(certificate).getTime() - pki.now.getTime() <= withinMs;
   };
-  const leaves = every.filter(
-    (leaf) => all || (names.length > 0 ? names.includes(leaf.owner) : endsInTime(leaf)),
-  );
+  const leaves = every.filter((leaf) => all || (names.length > 0 ? names.includes(leaf.owner) : isDue(leaf)));
   return reissue(pki, leaves, options);
 }
 
 /** Replaces these certificates and their keys, even if they are valid. */
 export async function reissue(pki: Pki, leaves: LeafPlan[], options: PkiWriteOptions): Promise<PkiStep[]> {
   if (leaves.length === 0) return [];
-  return issueAll(pki, { leaves, replaceValid: true, authorities: false }, options);
+  return issueAll(pki, { leaves, replaceValid: true, createMissingCas: false }, options);
 }
 
 /** The certificates to check, and to issue if they are missing or invalid. */
@@ -201,11 +203,11 @@ interface Work {
   /** Whether valid certificates are replaced, too. */
   readonly replaceValid: boolean;
   /** Whether missing CAs are created. */
-  readonly authorities: boolean;
+  readonly createMissingCas: boolean;
 }
 
 /**
- * Checks everything first, so that a run that fails has not changed anything.
+ * Reads and checks the CAs and certificates before any is issued, so that a refused run changes nothing.
  *
  * @throws {ExternalError} if the user has to fix something
  */
@@ -215,17 +217,17 @@ function examineAll(pki: Pki, work: Work) {
 
   const inUse = planesInUse(pki);
   const authorities: Record<Plane, Authority> = authoritiesOf(pki);
-  const needsNewCa = work.authorities && rotationOf(pki)?.step === STEP.reissue;
+  const needsNewCa = work.createMissingCas && rotationOf(pki)?.step === STEP.reissue;
   const leaves = work.leaves
     .map((leaf) => examineLeaf(leaf, authorities[leaf.plane], pki))
     .map((leaf) => withOtherLifetime(withRemovedNames(leaf), authorities[leaf.plan.plane], pki))
     .map((leaf) => (needsNewCa ? withOldCaProblem(leaf, authorities[leaf.plan.plane]) : leaf));
 
   const planes = PLANES.filter(
-    (plane) => work.authorities || work.leaves.some((leaf) => leaf.plane === plane),
+    (plane) => work.createMissingCas || work.leaves.some((leaf) => leaf.plane === plane),
   );
   const mustCreate = (authority: Authority): boolean =>
-    work.authorities && isAbsent(authority) && !inUse.includes(authority.plan.plane);
+    work.createMissingCas && isAbsent(authority) && !inUse.includes(authority.plan.plane);
 
   const caProblems = planes.flatMap((plane) =>
     mustCreate(authorities[plane]) ? [] : authorityProblems(authorities[plane], inUse.includes(plane), pki),
@@ -244,11 +246,11 @@ function examineAll(pki: Pki, work: Work) {
 }
 
 async function issueAll(pki: Pki, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
-  if (!work.authorities) assertNotEmpty(pki);
+  if (!work.createMissingCas) assertNotEmpty(pki);
   return withPkiFolder(pki, options.signal, () => issueWithLock(pki, work, options));
 }
 
-/** The caller holds the lock of the folder. */
+/** Issues the CAs and certificates that `work` asks for. The caller must hold the lock of the folder. */
 export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
   for (const plane of PLANES) finishAuthority(absolute(pki.authorities[plane], pki));
   const { authorities, leaves, planes, mustCreate } = examineAll(pki, work);
@@ -267,7 +269,7 @@ export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptio
       writeAuthority(absolute(plan, pki), await createAuthority(plan.commonName, pki.now));
       authorities[plane] = examineAuthority(plan, pki);
       take({ ...keep(authorities[plane], pki), kind: "created" });
-    } else if (work.authorities) take(keep(authorities[plane], pki));
+    } else if (work.createMissingCas) take(keep(authorities[plane], pki));
   }
 
   for (const leaf of leaves) {
@@ -280,7 +282,10 @@ export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptio
   return steps;
 }
 
-/** Includes former members, whose users may still exist. */
+/**
+ * Whether a client and a member would share this name, and so an etcd user. Former members count, because their users
+ * may still exist.
+ */
 function sharesName({ purpose, owner }: LeafPlan, pki: Pki): boolean {
   const { layout, memberNames } = pki;
   return purpose === "client"
@@ -288,14 +293,18 @@ function sharesName({ purpose, owner }: LeafPlan, pki: Pki): boolean {
     : fileExists(layout.client(owner).certFile, pki);
 }
 
-/** @throws {ExternalError} with all problems, if there are any */
+/**
+ * Turns file problems into one error.
+ *
+ * @throws {ExternalError} with all problems, if there are any
+ */
 export function refuse(problems: readonly FileProblem[]): void {
   if (problems.length === 0) return;
   const { message, remedy } = summarize(problems);
   throw new ExternalError(message, { remedy });
 }
 
-/** @param leaves the certificates that this CA has to sign */
+/** Reports a CA key that is needed to sign `leaves`, but is missing or encrypted. */
 function missingSigner(
   { plan: { keyFile }, signer, problems, keyProblem }: Authority,
   leaves: readonly Leaf[],
@@ -342,7 +351,7 @@ function keep({ plan, certificate }: Authority | Leaf, { projectDir }: Pki): Pki
   const { certFile, keyFile } = plan;
   if (certificate === undefined) throw new TypeError(`${certFile} is missing`);
   const kind = restrictToOwner(join(projectDir, keyFile)) ? "restricted" : "kept";
-  return { kind, certFile, reason: undefined, endsAt: endOf(certificate) };
+  return { kind, certFile, reason: undefined, endsAt: expiresAt(certificate) };
 }
 
 function foldersOf(pki: Pki): Set<string> {
@@ -350,13 +359,13 @@ function foldersOf(pki: Pki): Set<string> {
   return new Set(files.map((pair) => dirname(absolute(pair, pki).certFile)));
 }
 
-/** @returns when the new certificate expires */
+/** Creates and saves a certificate and its key, and returns the expiry date. */
 async function writeLeaf(plan: LeafPlan, { signer }: Authority, pki: Pki): Promise<Date> {
   if (signer === undefined) throw new TypeError(`no CA key to sign ${plan.certFile}`);
-  const life = validityFrom(pki.now, plan.lifetimeMs ?? pki.lifetimeMs, endOf(signer.certificate));
+  const life = validityFrom(pki.now, plan.lifetimeMs ?? pki.lifetimeMs, expiresAt(signer.certificate));
   const pem = await createLeaf(plan, life, signer);
   replaceLeaf(absolute(plan, pki), pem);
-  return endOf(new X509Certificate(pem.certificate));
+  return expiresAt(new X509Certificate(pem.certificate));
 }
 
 export function absolute({ certFile, keyFile }: KeyPairFiles, { projectDir }: Pki): KeyPairFiles {

@@ -1,11 +1,11 @@
-/** Replaces the CAs in the files. Each step writes the CA files last, because they record that it is complete. */
+/** Rotates the CAs in `pki/`. Each step writes the CA files last, because they record that it is complete. */
 import { X509Certificate } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { ExternalError, UsageError } from "../common/errors";
-import { endOf, isSignedBy } from "../x509/facts";
+import { expiresAt, isSignedBy } from "../x509/facts";
 import { problemOf } from "../x509/files";
 import { privateKeyIn } from "../x509/pem";
 import { examineLeaf } from "./examine";
@@ -72,7 +72,11 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
   if (step === STEP.trustBoth && !authorities.client.signer) await ensureOperator(signers.client, pki);
   if (step === STEP.reissue) {
     for (const plane of PLANES) installKey(plane, signers[plane].pem, pki);
-    await issueWithLock(pki, { leaves: allLeaves(pki), replaceValid: true, authorities: false }, options);
+    await issueWithLock(
+      pki,
+      { leaves: allLeaves(pki), replaceValid: true, createMissingCas: false },
+      options,
+    );
   }
   if (isExpired) {
     for (const leaf of allLeaves(pki)) await issueWithNewCa(leaf, signers[leaf.plane], pki);
@@ -92,14 +96,14 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
 /** Whether the step belongs to the recorded rotation, and its new CAs have not expired. */
 function canKeepNewCas(rotation: Rotation, step: RotationStep, { now }: Pki): boolean {
   const startsAgain = rotation.step === STEP.removeOld && step === STEP.trustBoth;
-  return !startsAgain && !PLANES.some((plane) => endOf(rotation.newCas[plane]) < now);
+  return !startsAgain && !PLANES.some((plane) => expiresAt(rotation.newCas[plane]) < now);
 }
 
 export function hasExpiredCa(pki: Pki): boolean {
   return Object.values(authoritiesOf(pki)).some(hasExpired);
 }
 
-/** The step that `rotateCas` writes, unless a CA has expired. */
+/** Returns the step that `rotateCas` writes, unless a CA has expired. */
 export function nextStep(rotation: Rotation | undefined): RotationStep {
   if (rotation === undefined) return STEP.trustBoth;
   return rotation.isWritten ? (((rotation.step % 3) + 1) as RotationStep) : rotation.step;
@@ -126,7 +130,8 @@ async function createCas(pki: Pki): Promise<NewCas> {
     write(pki.layout.newCaKeyFile(plane), pem.key, pki);
     return new X509Certificate(pem.certificate);
   };
-  const [client, peer] = [await create("client"), await create("peer")];
+  const client = await create("client");
+  const peer = await create("peer");
   write(pki.layout.newCasFile, [client, peer].join(""), pki);
   return { client, peer };
 }
@@ -145,18 +150,21 @@ function newSigner(plane: Plane, newCas: NewCas, pki: Pki) {
   });
 }
 
-/** A folder that was restored from the bucket has no certificate for the operator, and only the new CA can sign one. */
+/**
+ * Issues the operator's certificate with the new CA if it is missing. A folder that was restored from the bucket lacks
+ * that certificate, and only the new CA can sign it.
+ */
 async function ensureOperator(signer: Signer, pki: Pki): Promise<void> {
   const operator = clientPlan(pki.layout, OPERATOR);
   if (!fileExists(operator.certFile, pki)) await issueWithNewCa(operator, signer, pki);
 }
 
 async function issueWithNewCa(leaf: LeafPlan, signer: Signer, pki: Pki): Promise<void> {
-  const validity = validityFrom(pki.now, pki.lifetimeMs, endOf(signer.certificate));
+  const validity = validityFrom(pki.now, pki.lifetimeMs, expiresAt(signer.certificate));
   replaceLeaf(absolute(leaf, pki), await createLeaf(leaf, validity, signer));
 }
 
-/** Lets the new CA sign all certificates from now on, and keeps a copy of the old key. */
+/** Installs the new CA's key, which signs all certificates from now on, and keeps a copy of the old key. */
 function installKey(plane: Plane, pem: Buffer, pki: Pki): void {
   const { keyFile } = pki.authorities[plane];
   if (fileExists(keyFile, pki) && !read(keyFile, pki).equals(pem)) {

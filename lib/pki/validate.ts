@@ -10,8 +10,8 @@ import { planPki, type Pki, type PkiOptions } from "./plan";
 import { rotationOf } from "./rotation-state";
 
 /**
- * Certificates and keys that are missing or cannot be used. Does not change anything. Empty if `cdktf-etcd pki` does
- * not manage the certificates of this cluster.
+ * Reports certificates and keys that are missing or cannot be used, and changes nothing. The result is empty if
+ * `cdktf-etcd pki` does not manage the certificates of this cluster.
  */
 export function validatePki(cluster: Cluster, options: PkiOptions = {}): FileProblem[] {
   if (!hasManagedPki(cluster)) return [];
@@ -36,7 +36,10 @@ export function validatePki(cluster: Cluster, options: PkiOptions = {}): FilePro
   ];
 }
 
-/** Two definitions with the same name would share the CAs, and replace each other's certificates. */
+/**
+ * Reports a certificate folder that belongs to a cluster on a different target. Two definitions with the same name
+ * would share the CAs, and replace each other's certificates.
+ */
 export function otherTargetProblems({ layout, projectDir, target }: Pki): FileProblem[] {
   const file = readPemFile(layout.targetFile, undefined, projectDir);
   const owner = isPemFile(file) ? String(file.content).trim() : target;
@@ -72,11 +75,14 @@ export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[]
   });
 }
 
-/** Valid certificates that expire soon: in the last third of their life, at most 30 days; CAs, 180 days. */
+/**
+ * Warns about valid certificates that expire soon: they are in the last third of their lifetime, and have at most 30
+ * days left (CAs: 180 days).
+ */
 export function pkiWarnings(cluster: Cluster, options: PkiOptions = {}): Diagnostic[] {
   if (!hasManagedPki(cluster)) return [];
   return listCertificates(cluster, options).flatMap(({ certificate, certFile, purpose, owner }) => {
-    if (certificate?.endsSoon !== true || certificate.daysLeft < 0) return [];
+    if (certificate?.expiresSoon !== true || certificate.daysLeft < 0) return [];
     const { notAfter, endsWithCa } = certificate;
     const message = `${certFile} expires in ${timeUntil(notAfter, options.now ?? new Date())}, on ${formatDay(notAfter)}`;
 

@@ -12,7 +12,7 @@ import { reasonOf } from "../common/messages";
 import { printWarning } from "../common/print";
 import { formatDay } from "../common/time";
 import { pkiAdvice, UPDATE_PKI } from "../pki/advice";
-import { endOf, endsSoon, timeUntil } from "../x509/facts";
+import { expiresAt, expiresSoon, timeUntil } from "../x509/facts";
 import {
   certificateProblems,
   isPemFile,
@@ -35,6 +35,8 @@ export interface GivenUser {
 }
 
 /**
+ * Parses `name` or `name:password` into credentials.
+ *
  * @param password value of ETCDCTL_PASSWORD, used if `text` has no password
  * @throws {UsageError} if the name or the password is missing
  */
@@ -53,7 +55,7 @@ export function parseUser({ text, origin }: GivenUser, password: string | undefi
 }
 
 /**
- * The user of the option `--user`.
+ * Parses the value of `--user`, with ETCDCTL_PASSWORD as the default password.
  *
  * @throws {UsageError} if the name or the password is missing
  */
@@ -80,7 +82,7 @@ interface TlsFileSource {
   readonly originOf?: (kind: FileKind) => string;
 }
 
-/** A certificate or key of the cluster is not on this machine. */
+/** Error for a certificate or key of the cluster that is not on this machine. */
 export class MissingCredentials extends ExternalError {}
 
 interface NamedFile {
@@ -126,12 +128,12 @@ export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): 
 export interface ClientCertificateOptions extends TlsFileOptions {
   /** Name of a certificate that `pki issue --client` created. @default operator */
   readonly client?: string | undefined;
-  /** For advice. */
+  /** Value of `--stack`, for the commands that errors suggest. */
   readonly stack?: string | undefined;
 }
 
 /**
- * The files of the client that the options select.
+ * Returns the TLS files of the client that `--client` names, or else the operator's.
  *
  * @throws {UsageError} if the cluster does not use our certificates
  * @throws {ExternalError} if a file is missing
@@ -206,7 +208,10 @@ function withPkiRemedy(problem: FileProblem, named: readonly NamedFile[]) {
   return { ...problem, remedy: `${UPDATE_PKI}\nor ${remedy}` };
 }
 
-/** A member that does not require certificates accepts any. Therefore, these are not errors. */
+/**
+ * Warns if a client certificate is unsuitable or expires soon. These are not errors, because a member that does not
+ * require certificates accepts any.
+ */
 function warnAboutClientCertificate(cert: PemFile, source: TlsFileSource): void {
   const isManaged = cert.path.startsWith(`${PKI_ROOT}/`);
   const problems = isManaged ? [] : certificateProblems(cert, { usages: ["clientAuth"] }, new Date());
@@ -214,15 +219,18 @@ function warnAboutClientCertificate(cert: PemFile, source: TlsFileSource): void 
   if (problems.length === 0) warnAboutExpiry(cert.path, certificatesIn(cert.content).slice(0, 1), source);
 }
 
-/** A member needs only one of several CAs. Bundles of a system also contain expired ones. */
+/**
+ * Warns if all of the certificates expire soon or have expired. One valid certificate is enough: a member needs only
+ * one of several CAs, and system bundles contain expired ones.
+ */
 function warnAboutExpiry(
   path: string,
   certificates: readonly X509Certificate[],
   { originOf }: TlsFileSource,
 ): void {
   const now = new Date();
-  const end = new Date(Math.max(...certificates.map((certificate) => endOf(certificate).getTime())));
-  if (!certificates.every((certificate) => endsSoon(certificate, now))) return;
+  const end = new Date(Math.max(...certificates.map((certificate) => expiresAt(certificate).getTime())));
+  if (!certificates.every((certificate) => expiresSoon(certificate, now))) return;
 
   const expires = end < now ? "has expired" : `expires in ${timeUntil(end, now)}`;
   const advice =

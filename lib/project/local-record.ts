@@ -5,8 +5,8 @@ import type { ListedMember } from "../client/member-status";
 import type { MemberIndex } from "../cluster/members";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { quotedCommand } from "../common/advice";
-import { orUndefined } from "../common/errors";
-import { jsonIn, parseJson } from "../common/parse-json";
+import { tryOrUndefined } from "../common/errors";
+import { tryParseJson, parseJson } from "../common/parse-json";
 import { makePrivateFolder } from "../common/private-folder";
 import { replaceFile } from "../common/replace-file";
 
@@ -16,23 +16,26 @@ export interface LocalRecord {
   readonly members: readonly ListedMember[];
   /** The index of each member, which determines its ports. */
   readonly indexes: readonly MemberIndex[];
-  /** The trigger of the last `cdktf deploy` that changed something. */
+  /** Value of Terraform's trigger in the last `cdktf deploy` that changed something. Reusing it gives an empty plan. */
   readonly trigger?: string | undefined;
 }
 
 export const recordFile = (stateDir: string): string => resolve(stateDir, "cluster.json");
 
-/** The same data as Terraform's output of a cluster on AWS. It exists while the cluster is up. */
+/**
+ * Returns the path of a local cluster's outputs, which have the same form as Terraform's output on AWS. The file exists
+ * while the cluster is up.
+ */
 export const outputsFile = (stateDir: string): string => join(stateDir, "outputs.json");
 
-/** @returns undefined if the cluster is new, or the file was lost */
+/** Reads the record of a local cluster; undefined if the cluster is new, or the file is lost or invalid. */
 export function readLocalRecord(stateDir: string): LocalRecord | undefined {
-  const text = orUndefined(() => readFileSync(recordFile(stateDir), "utf8")) ?? "";
-  const value = jsonIn(text) as Partial<LocalRecord> | null | undefined;
+  const text = tryOrUndefined(() => readFileSync(recordFile(stateDir), "utf8")) ?? "";
+  const value = tryParseJson(text) as Partial<LocalRecord> | null | undefined;
   return Array.isArray(value?.members) && Array.isArray(value.indexes) ? (value as LocalRecord) : undefined;
 }
 
-/** Does nothing if the record is the same. */
+/** Writes the record of a local cluster, unless it is unchanged. */
 export function writeLocalRecord(stateDir: string, record: LocalRecord): void {
   if (isDeepStrictEqual(readLocalRecord(stateDir), record)) return;
   makePrivateFolder(resolve(stateDir));
@@ -40,11 +43,16 @@ export function writeLocalRecord(stateDir: string, record: LocalRecord): void {
 }
 
 export function writeOutputs(stateDir: string, outputs: ClusterOutputs): void {
-  const [file, text] = [outputsFile(stateDir), `${JSON.stringify(outputs, undefined, 2)}\n`];
+  const file = outputsFile(stateDir);
+  const text = `${JSON.stringify(outputs, undefined, 2)}\n`;
   if (!existsSync(file) || readFileSync(file, "utf8") !== text) replaceFile(file, text);
 }
 
-/** @throws {ExternalError} if the file is not JSON */
+/**
+ * Reads the outputs of a local cluster, without validating them; undefined if the file does not exist.
+ *
+ * @throws {ExternalError} if the file is not JSON
+ */
 export function readOutputs(stateDir: string): unknown {
   const file = outputsFile(stateDir);
   return existsSync(file)

@@ -1,9 +1,9 @@
-/** What to say if the selected cluster does not exist. Often, the user has meant a different one. */
+/** Errors and hints for a cluster that is not deployed. Often, the user meant a different cluster. */
 import { existsSync, readdirSync } from "node:fs";
 import { stateFileName, TARGETS, type Cluster, type Target } from "../cluster/cluster";
 import { labelOf, TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
-import { ExternalError, orUndefined } from "../common/errors";
+import { ExternalError, tryOrUndefined } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { STATE_FOLDER } from "../common/private-folder";
 import type { StateLocation, StateResource } from "../terraform/state";
@@ -32,7 +32,7 @@ export async function requireOutput(cluster: Cluster, state: StateLocation, ...a
   throw notDeployedError(cluster, await readRemains(cluster, state), ...advice);
 }
 
-/** What a state without the cluster's output has. A first deploy or a destroy that fails leaves resources in AWS. */
+/** The AWS resources in a Terraform state without the cluster's output, left by a failed first deploy or destroy. */
 export interface Remains {
   readonly stateName: string;
   readonly resources: readonly StateResource[];
@@ -45,7 +45,11 @@ export async function readRemains(cluster: Cluster, state: StateLocation): Promi
   return { stateName: state.name, resources };
 }
 
-/** @param advice more lines for the remedy */
+/**
+ * Creates the error for a cluster that is not deployed, or only partly.
+ *
+ * @param advice more lines for the remedy
+ */
 export function notDeployedError(cluster: Cluster, { stateName, resources }: Remains, ...advice: string[]) {
   if (resources.some(({ instances }) => instances.length > 0)) {
     return new ExternalError(`the first deploy (or the destroy) of ${labelOf(cluster)} has not finished`, {
@@ -66,12 +70,13 @@ export function notDeployedError(cluster: Cluster, { stateName, resources }: Rem
 }
 
 /**
- * Lines that name the other clusters of this folder. It opens no file, so they may be stopped or destroyed.
+ * Returns hints that name the other clusters in this folder. Only file names are checked, so these clusters may be
+ * stopped or destroyed.
  *
  * @param command what the user probably wants to run for the demo
  */
 export function otherClustersHint(selected: Cluster, command = "verify"): string[] {
-  const files = [".", STATE_FOLDER].flatMap((folder) => orUndefined(() => readdirSync(folder)) ?? []);
+  const files = [".", STATE_FOLDER].flatMap((folder) => tryOrUndefined(() => readdirSync(folder)) ?? []);
   const names = new Set(
     files.map((file) => file.replace(/^terraform\.(.+)-aws\.tfstate$|\.ssh\.json$/, "$1")),
   );

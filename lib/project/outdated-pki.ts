@@ -9,7 +9,7 @@ import { examineLeaf, type Authority } from "../pki/examine";
 import { authoritiesOf } from "../pki/inventory";
 import { planPki, type Pki, type PkiOptions } from "../pki/plan";
 import { rotationOf } from "../pki/rotation-state";
-import { BACKDATED_MS, beginOf, endOf, isSignedBy } from "../x509/facts";
+import { BACKDATED_MS, validFrom, expiresAt, isSignedBy } from "../x509/facts";
 
 /** A certificate that a member has. It is untrusted input. */
 export interface DeployedCertificate {
@@ -18,7 +18,7 @@ export interface DeployedCertificate {
   readonly certificate: X509Certificate;
   /** Whether the member trusts a CA that is not in the folder. @default false */
   readonly hasOtherCa?: boolean;
-  /** @default - the member's CAs are unknown */
+  /** Whether the member trusts a CA. @default - the member's CAs are unknown */
   readonly trusts?: (ca: X509Certificate) => boolean;
 }
 
@@ -69,7 +69,7 @@ function retiredCa(
   { trusted, plan }: Authority,
   pki: Pki,
 ): Finding | undefined {
-  const [newCa, ...others] = trusted.toSorted((a, b) => +beginOf(b) - +beginOf(a));
+  const [newCa, ...others] = trusted.toSorted((a, b) => +validFrom(b) - +validFrom(a));
   if (trusts === undefined || newCa === undefined) return undefined;
 
   // Users may add other CAs by hand. A folder that has lost the record of its rotation still has two CAs of one name.
@@ -84,7 +84,9 @@ function retiredCa(
   if (trusted.some(trusts) || issuedAt(certificate) > pki.now) return undefined;
 
   // A CA that was issued again with the same key has a different hash, but is still in use.
-  const isRetired = trusted.some((ca) => beginOf(ca) <= beginOf(certificate) && !isSignedBy(certificate, ca));
+  const isRetired = trusted.some(
+    (ca) => validFrom(ca) <= validFrom(certificate) && !isSignedBy(certificate, ca),
+  );
   if (!isRetired) return undefined;
 
   const line = `${member} does not trust ${plan.certFile}, which is older than its ${purpose} certificate`;
@@ -102,13 +104,14 @@ function newerCertificate(
   if (!local || local.subject !== certificate.subject || !isCurrent(certificate, pki.now)) return undefined;
 
   const caOf = (leaf: X509Certificate) => authority.trusted.find((ca) => isSignedBy(leaf, ca));
-  const [localCa, deployedCa] = [caOf(local), caOf(certificate)];
+  const localCa = caOf(local);
+  const deployedCa = caOf(certificate);
   if (localCa === undefined || (deployedCa === undefined && !hasOtherCa)) return undefined;
 
   const isSameCa = deployedCa === localCa;
   // An unknown CA counts as newer if it has issued this certificate after ours was created.
   const [ours, theirs] = isSameCa ? [local, certificate] : [localCa, deployedCa ?? certificate];
-  if (!(beginOf(ours) < beginOf(theirs))) return undefined;
+  if (!(validFrom(ours) < validFrom(theirs))) return undefined;
 
   const subject = `${member} has a ${purpose} certificate`;
   if (!isSameCa) return { member, isSameCa, line: `${subject} from a newer CA` };
@@ -117,8 +120,11 @@ function newerCertificate(
 }
 
 const issuedAt = (certificate: X509Certificate): Date =>
-  new Date(beginOf(certificate).getTime() + BACKDATED_MS);
+  new Date(validFrom(certificate).getTime() + BACKDATED_MS);
 
-/** An expired certificate must not block a repair, and one from a clock that was ahead must not block renewals. */
+/**
+ * Whether a certificate was issued in the past and has not expired. An expired one must not block a repair, and one
+ * from a clock that was ahead must not block renewals.
+ */
 const isCurrent = (certificate: X509Certificate, now: Date): boolean =>
-  issuedAt(certificate) <= now && now <= endOf(certificate);
+  issuedAt(certificate) <= now && now <= expiresAt(certificate);

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
-import { ExternalError, orUndefined } from "../common/errors";
+import { ExternalError, tryOrUndefined } from "../common/errors";
 
 /** Reads the variables with which a member was started. @returns undefined if the file is missing or was damaged */
 export function readEnvFile(file: string): Map<string, string> | undefined {
-  return orUndefined(() => parseEnvFile(readFileSync(file, "utf8"), file));
+  return tryOrUndefined(() => parseEnvFile(readFileSync(file, "utf8"), file));
 }
 
 /**

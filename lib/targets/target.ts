@@ -16,7 +16,7 @@ import type { MachineFile } from "../rendering/machine-layout";
 import type { PlannedChange } from "../terraform/json-output";
 import type { StateLocation } from "../terraform/state";
 
-/** Where a cluster is, and its Terraform configuration. */
+/** The entry point to one cluster on its target: AWS, SSH or local. */
 export interface DeploymentTarget {
   readonly state: StateLocation;
   addStack(app: App): Promise<TerraformStack>;
@@ -25,7 +25,7 @@ export interface DeploymentTarget {
   /** Finds or downloads etcd and etcdutl for this machine, with the minor version that the definition asks for. */
   findTools(signal: AbortSignal, withoutPackage?: boolean): Promise<EtcdTools>;
   /**
-   * Connects to the cluster's machines until `use` has settled.
+   * Connects to the cluster's machines, runs `use`, and disconnects.
    *
    * @param mode `change` holds the cluster's only lock, which works without a quorum. `read` leaves nothing behind.
    * @throws {ExternalError} if another run has the lock
@@ -39,7 +39,7 @@ export interface DeploymentTarget {
   /** Opens only the backups, without a lock. `verify` calls this too, so it must be cheap. */
   withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T>;
   /**
-   * The members' logs, without a lock or a quorum; or the commands that show them.
+   * Returns the members' logs or, on AWS, the commands that show them. Needs neither the lock nor a quorum.
    *
    * @throws {UsageError} if the member does not exist
    */
@@ -47,9 +47,9 @@ export interface DeploymentTarget {
 }
 
 export interface LogRequest {
-  /** Undefined for all members. */
+  /** Name of the member whose log is read; undefined for all members. */
   readonly member: string | undefined;
-  /** A log may also have earlier lines. */
+  /** Time of the earliest line that is needed. A target may return earlier lines too. */
   readonly since: Date | undefined;
   /** How many lines of each log are read without {@link since}. */
   readonly lastLines: number;
@@ -59,18 +59,18 @@ export interface LogRequest {
 
 export interface MemberLog {
   readonly name: string;
-  /** Throws an `ExternalError` if the log cannot be read. */
+  /** Content of the log. Iterating throws an `ExternalError` if the log cannot be read. */
   readonly chunks: AsyncIterable<Buffer>;
 }
 
 export type MemberFile = Omit<MachineFile, "mode">;
 
 export interface OpenOptions extends DefinitionOptions, TimeLimit {
-  /** For a cluster with authentication: a user with the role `root`. */
+  /** An etcd user with the role `root`, for a cluster with authentication. */
   readonly user?: UserCredentials | undefined;
   /** Restart members even with only one member or without a quorum. @default false */
   readonly allowDowntime?: boolean | undefined;
-  /** If false, go on without a lock that needs credentials of its own. @default true */
+  /** Whether to take the cluster's lock on AWS, where it needs credentials for the bucket. @default true */
   readonly lock?: boolean | undefined;
   /** The machine whose copy of a backup is used. @default - any, if they agree */
   readonly machine?: string | undefined;
@@ -80,33 +80,44 @@ export interface OpenOptions extends DefinitionOptions, TimeLimit {
   readonly deployed?: ClusterOutputs | undefined;
 }
 
-/** An open cluster. It may not exist yet. */
+/** Access to a cluster while {@link DeploymentTarget.open} runs. The cluster may not be deployed yet. */
 export interface Deployment {
-  /** They are not a problem for {@link preflight}. */
+  /** Members whose machines cannot be reached. {@link preflight} does not fail because of them. */
   readonly unreachable: readonly UnreachableMember[];
-  /** The saved member list when the cluster was opened; undefined if only Terraform changes the addresses. */
+  /** The saved member list when the cluster was opened; undefined on AWS, where only Terraform changes addresses. */
   readonly savedMembers: ClusterState["listed"] | undefined;
-  /** @throws {ExternalError} if the backups are part of the cluster, and it is not deployed */
+  /**
+   * Returns the store with the cluster's backups.
+   *
+   * @throws {ExternalError} if the backups are part of the cluster, and it is not deployed
+   */
   backups(): BackupStore;
-  /** The latest restore. */
+  /** Reads the record of the latest restore, finished or not; undefined if there is none. */
   readRestore(): Promise<Restore | undefined>;
-  /** Releases members that an interrupted restore keeps stopped. It is {@link NO_WORK} if a step can start them. */
+  /**
+   * Returns the work that cancels an interrupted restore, which keeps the members stopped. Returns {@link NO_WORK} if
+   * an ordinary step can start them.
+   */
   cancelRestore(restore: Restore): Work;
   /**
    * Checks the machines and the project's CAs, before certificates are issued. Changes nothing.
    *
-   * @param isRehearsal for `restore --dry-run`: an etcd that is to be taken over is only a warning, and the members'
+   * @param isDryRun for `restore --dry-run`: an etcd that is to be taken over is only a warning, and the members'
    * release is downloaded to the cache
    * @throws {UsageError | ExternalError} with all problems
    */
-  preflight(isRehearsal?: boolean): Promise<void>;
+  preflight(isDryRun?: boolean): Promise<void>;
   /** Observes the cluster, after {@link preflight}. Changes nothing, and can be repeated. */
   survey(request: SurveyRequest): Promise<Survey>;
-  /** After `preflight`. @param findLeader returns the leader's endpoint, if a member responds */
+  /**
+   * Returns the operations that a restore runs on the machines. Call {@link preflight} first.
+   *
+   * @param findLeader returns the leader's endpoint, if a member responds
+   */
   restoreMachines(findLeader: () => Promise<string | undefined>): RestoreMachines;
   teardown(request: TeardownRequest): Promise<Teardown>;
   /**
-   * For renewals without a survey. Undefined if only a deploy installs certificates.
+   * Returns an installer for renewed certificates, which needs no survey; undefined if only a deploy installs them.
    *
    * @throws {UsageError} if `pki/` has different CAs from the members, or older certificates
    */
@@ -121,11 +132,11 @@ export interface MemberCertificates {
 }
 
 export interface SurveyRequest {
-  /** `roll` changes members, but no infrastructure. */
+  /** The command that is running. `roll` changes members, but no infrastructure. */
   readonly command: "up" | "roll";
   /** Members to restart even if nothing has changed. */
   readonly restart: readonly string[] | "all";
-  /** Whether the work will not be run. */
+  /** Whether the plan is only shown, and not applied. */
   readonly dryRun: boolean;
   /** In a dry run, the certificates that a real run would have issued by now. */
   readonly plannedCertificates: readonly string[];
@@ -142,18 +153,18 @@ type Scope =
   | { readonly scope: "infrastructure"; readonly machines: undefined };
 
 export type Survey = Scope & {
-  /** If the members cannot be reached, it is what the target expects of them. */
+  /** The observed state of the cluster. If the members cannot be reached, this is the state that the target assumes. */
   readonly clusterState: ClusterState;
-  /** Names of the members that must leave etcd first, because the infrastructure's work destroys their machines. */
+  /** Names of the members that must leave etcd first, because the infrastructure change destroys their machines. */
   readonly leaving: readonly string[];
-  /** The users that members need if authentication is enabled; undefined if they need none. */
+  /** The etcd users that members need if authentication is enabled; undefined if they need none. */
   readonly users: MemberUsers | undefined;
-  /** Files on this machine from which `restore` can recover lost data, the latest first. */
+  /** Lists the database files on this machine from which `restore` can recover lost data, the latest first. */
   readonly databases: () => readonly string[];
   /**
-   * Plans what the target does besides these steps. Changes nothing.
+   * Plans what the target does before and after the members' steps. Changes nothing.
    *
-   * @param clusterState with the corrupt members, and those to restart
+   * @param clusterState the survey's state, plus which members are corrupt and which must restart
    * @throws {UsageError | ExternalError} if this target cannot carry out the steps safely
    */
   readonly prepare: (
@@ -162,9 +173,12 @@ export type Survey = Scope & {
   ) => Promise<Preparation> | Preparation;
 };
 
-/** It is shown before the question, so that the plan and a dry run list everything that will happen. */
+/**
+ * An action of a target, with its description for the plan. The description is shown before the user confirms, so that
+ * the plan and a dry run list everything that will happen.
+ */
 export interface Work<Input = void> {
-  /** Lines for the plan. They need the user's consent. */
+  /** Lines for the plan about changes that need the user's consent. */
   readonly summary: readonly string[];
   /** Lines for the plan that need no consent, e.g. about downloads. */
   readonly notes: readonly string[];
@@ -176,13 +190,13 @@ export interface Work<Input = void> {
 export const NO_WORK: Work<unknown> = { summary: [], notes: [], resources: [], run: () => undefined };
 
 export interface Preparation {
-  /** Comes before the steps. */
+  /** Work that runs before the members' steps, e.g. applying Terraform's plan. */
   readonly infrastructure: Work;
-  /** Comes after the steps, and gets the last cluster state. */
+  /** Work that runs after the members' steps. It receives the latest cluster state. */
   readonly cleanUp: Work<ClusterState>;
-  /** The line of a step in the plan. */
+  /** Returns the line that describes a step in the plan. */
   describe(step: Step): string;
-  /** The cluster to verify at the end; undefined if a deploy has to follow first. */
+  /** Returns the outputs of the cluster to verify at the end; undefined if a deploy has to follow first. */
   outputs(): Promise<ClusterOutputs | undefined> | ClusterOutputs | undefined;
 }
 

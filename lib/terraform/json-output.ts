@@ -1,5 +1,5 @@
 /** The output of Terraform with the option `-json`. */
-import { jsonIn } from "../common/parse-json";
+import { tryParseJson } from "../common/parse-json";
 
 /**
  * A line of `terraform plan -json` and `apply -json`:
@@ -26,15 +26,18 @@ const CHANGES = ["create", "update", "replace", "delete"] as const;
 /** A resource that a plan changes. */
 export interface PlannedChange {
   readonly action: (typeof CHANGES)[number];
-  /** e.g. `aws_instance` */
+  /** Resource type, e.g. `aws_instance`. */
   readonly type: string;
-  /** e.g. `aws_instance.etcd-0_instance` */
+  /** Terraform address, e.g. `aws_instance.etcd-0_instance`. */
   readonly address: string;
 }
 
-/** Parts of https://developer.hashicorp.com/terraform/internals/json-format#plan-representation */
+/**
+ * The fields that are read from `terraform show -json PLAN`:
+ * https://developer.hashicorp.com/terraform/internals/json-format#plan-representation
+ */
 export interface PlanJson {
-  /** Includes the resources that do not change. */
+  /** The planned actions for each resource, including the resources that do not change. */
   readonly resource_changes?: readonly {
     readonly address: string;
     readonly type: string;
@@ -59,7 +62,7 @@ export interface ResourceValues {
   readonly disable_api_termination?: boolean;
 }
 
-/** Identifies the warning about a stopped instance, which our commands pass on. */
+/** Text that identifies the plan's warning about a stopped instance, which our commands show to the user. */
 export const NOT_RUNNING = "is not running";
 
 export interface TerraformDiagnostic {
@@ -69,9 +72,9 @@ export interface TerraformDiagnostic {
   readonly address?: string;
 }
 
-/** @returns undefined for a line that is not JSON */
+/** Parses a line of Terraform's output; undefined if it is not JSON. */
 export function parseMessage(line: string): Message | undefined {
-  return line.startsWith("{") ? (jsonIn(line) as Message | undefined) : undefined;
+  return line.startsWith("{") ? (tryParseJson(line) as Message | undefined) : undefined;
 }
 
 export function plannedChange({ type, change }: Message): PlannedChange[] {

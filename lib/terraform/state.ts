@@ -6,7 +6,7 @@ import type { AwsState } from "../cluster/cluster";
 import { CLUSTER_OUTPUT } from "../cluster/outputs";
 import { ExternalError } from "../common/errors";
 import { quoteForShell } from "../common/messages";
-import { jsonIn, parseJson } from "../common/parse-json";
+import { tryParseJson, parseJson } from "../common/parse-json";
 import { pollUntil } from "../common/poll";
 import { runProgram } from "../common/run-program";
 import { failureAdvice } from "./failure-advice";
@@ -16,7 +16,7 @@ import { terraformBinary } from "./terraform-binary";
 export interface StateLocation {
   /** Path or S3 URL, for messages. */
   readonly name: string;
-  /** Whether reading it needs the network and credentials. */
+  /** Whether reading the state needs the network and credentials. */
   readonly isRemote: boolean;
   /**
    * Reads the cluster's output; undefined if nothing is deployed.
@@ -24,7 +24,7 @@ export interface StateLocation {
    * @throws {ExternalError} if the state cannot be read
    */
   readOutput(): Promise<unknown>;
-  /** Reads the resources of the whole stack. Only a state of Terraform has them. */
+  /** Reads the resources of the whole stack. Missing if the target does not use a Terraform state. */
   readResources?(): Promise<readonly StateResource[]>;
 }
 
@@ -33,18 +33,22 @@ export interface StateResource extends Readonly<Record<"mode" | "type" | "name",
   readonly instances: readonly { readonly attributes?: { readonly bucket?: string } }[];
 }
 
-/** Null if the state does not exist. */
+/** The fields that are read from a Terraform state; null if the state does not exist. */
 type State = { readonly outputs?: Outputs; readonly resources?: readonly StateResource[] } | null;
 
-/** In a state file, and from `terraform output`: https://developer.hashicorp.com/terraform/internals/json-format */
+/**
+ * A stack's outputs by name, as in a state file and in `terraform output -json`:
+ * https://developer.hashicorp.com/terraform/internals/json-format
+ */
 export type Outputs = Readonly<Record<string, { readonly value?: unknown } | undefined>>;
 
 /**
- * Terraform does not replace the file atomically, so a command that runs during a deploy may read an incomplete state.
+ * How long to wait until a state file is valid JSON. Terraform does not replace the file atomically, so a command that
+ * runs during a deploy may read an incomplete state.
  */
 const WRITE_TIMEOUT_MS = 2000;
 
-/** If S3 does not respond, Terraform retries for minutes. */
+/** Timeout for reading a remote state. If S3 does not respond, Terraform retries for minutes. */
 const REMOTE_TIMEOUT_MS = 60_000;
 
 const clusterOutput = (outputs: Outputs): unknown => outputs[CLUSTER_OUTPUT]?.value;
@@ -60,12 +64,16 @@ export function stateInFile(file: string, select = clusterOutput): StateLocation
   return { name: file, isRemote: false, ...readersOf(() => readStateFile(file), select) };
 }
 
-/** @throws {ExternalError} if it cannot be read */
+/**
+ * Reads a state file, and waits briefly if Terraform is still writing it.
+ *
+ * @throws {ExternalError} if it cannot be read
+ */
 async function readStateFile(file: string): Promise<State> {
   let text = "";
   const isComplete = (): boolean => {
     text = existsSync(file) ? readText(file) : "null";
-    return jsonIn(text) !== undefined;
+    return tryParseJson(text) !== undefined;
   };
   await pollUntil(isComplete, { timeoutMs: WRITE_TIMEOUT_MS, intervalMs: 50 });
 
@@ -134,7 +142,10 @@ export function stateOfStack(folder: string, select: typeof clusterOutput): Stat
   return { name: `outputs in ${folder}`, isRemote: true, ...readersOf(read, select) };
 }
 
-/** Reading a file needs neither Terraform nor providers. Undefined if only Terraform knows where the state is. */
+/**
+ * Returns the path of a stack's local state file; undefined if only Terraform knows where the state is. Reading the
+ * file directly needs neither Terraform nor providers.
+ */
 function localStateFile(folder: string): string | undefined {
   const configuration = join(folder, "cdk.tf.json");
   const hasWorkspaces = process.env["TF_WORKSPACE"] || existsSync(join(folder, ".terraform", "environment"));
@@ -149,7 +160,7 @@ function localStateFile(folder: string): string | undefined {
 
 interface StateSource {
   readonly name: string;
-  /** For errors without advice of their own. */
+  /** Advice for errors that `failureAdvice` does not know. */
   readonly remedy: string;
   readonly folder: string;
   readonly env: NodeJS.ProcessEnv;

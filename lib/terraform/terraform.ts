@@ -24,7 +24,7 @@ import { terraformBinary } from "./terraform-binary";
 /** Number of lines that are kept to report errors which are not JSON. */
 const KEPT_LINES = 60;
 
-/** What a command waits for if it prints nothing for some time. */
+/** The message to print for each Terraform command if it is silent for some time. */
 const WAITING: Readonly<Record<string, string>> = {
   init: "waiting for Terraform to install and start its providers",
   plan: "waiting for Terraform to read the deployed resources",
@@ -34,7 +34,7 @@ const LONG_SILENCE_MS = 2000;
 /** How often new output is printed. */
 const OUTPUT_INTERVAL_MS = 50;
 
-/** Most instances start within half a minute. */
+/** Time after which the creation of an instance is reported as slow. Most instances start within half a minute. */
 const SLOW_INSTANCE_MS = 40_000;
 
 /**
@@ -46,8 +46,11 @@ const WITHOUT_REASON = ["local-exec provisioner error", "execution halted"];
 /** The error for each resource with `prevent_destroy`. They are summarized, because a cluster has many. */
 const PROTECTED = "Instance cannot be destroyed";
 
-/** Warnings about outdated members, which our commands report as steps, and about options that they use on purpose. */
-const HANDLED = [
+/**
+ * Warnings that are not printed. They are about outdated members, which our commands report as steps, or about options
+ * that our commands use on purpose.
+ */
+const SUPPRESSED_WARNINGS = [
   "Check block assertion failed",
   "Check block assertion known after apply",
   "Resource targeting is in effect",
@@ -61,11 +64,14 @@ interface TerraformOptions {
   readonly folder: string;
   /** Folder for the plan and the logs. @default - `folder` */
   readonly runFolder?: string;
-  /** Added to the environment of this process. @default {} */
+  /** Variables for Terraform, in addition to the environment of this process. @default {} */
   readonly env?: NodeJS.ProcessEnv;
   /** Print everything that Terraform prints. @default false */
   readonly verbose?: boolean;
-  /** Interrupts Terraform, which saves its state. A plan that deletes nothing first creates its new resources. */
+  /**
+   * Interrupts Terraform, which then saves its state. If the plan deletes nothing, Terraform first finishes creating
+   * its new resources.
+   */
   readonly signal: AbortSignal;
   readonly onLine: (line: string) => void;
 }
@@ -74,14 +80,14 @@ export interface Plan {
   /** Whether there is anything to apply. */
   readonly hasChanges: boolean;
   readonly summary: string;
-  /** Without `terraform_data`, which only runs our own steps. */
+  /** The resources that change, except `terraform_data`, which only runs our own commands. */
   readonly resources: readonly PlannedChange[];
 }
 
 /** Runs Terraform or OpenTofu for a synthesized stack. */
 export class Terraform {
   private readonly binary = terraformBinary();
-  /** Texts that were printed, e.g. because `apply` repeats the warnings of `plan`. */
+  /** Messages that must not be printed again. For example, `apply` repeats the warnings of `plan`. */
   private readonly reported = new Set<string>();
   private readonly runFolder: string;
   private readonly planFile: string;
@@ -92,7 +98,11 @@ export class Terraform {
     this.planFile = join(this.runFolder, "plan");
   }
 
-  /** @throws {ExternalError} if the backend or a provider cannot be initialized */
+  /**
+   * Runs `terraform init`, and upgrades the providers if the locked versions are no longer supported.
+   *
+   * @throws {ExternalError} if the backend or a provider cannot be initialized
+   */
   async init(): Promise<void> {
     const args = ["init", "-input=false", "-no-color"];
     let result = await this.run(args);
@@ -104,6 +114,8 @@ export class Terraform {
   }
 
   /**
+   * Runs `terraform plan`, and saves the plan for {@link apply}.
+   *
    * @param args more options of `terraform plan`
    * @throws {ExternalError} if the plan fails
    */
@@ -120,12 +132,12 @@ export class Terraform {
     return { hasChanges: result.exitCode === 2, resources: changes, summary };
   }
 
-  /** The plan that {@link plan} has created. */
+  /** Returns the JSON form of the plan that {@link plan} has created. */
   async planJson(): Promise<PlanJson> {
     return (await this.readJson("show", this.planFile)) as PlanJson;
   }
 
-  /** The outputs in the state. */
+  /** Reads the stack's outputs from the state. */
   outputs(): Promise<unknown> {
     return this.readJson("output");
   }
@@ -154,7 +166,10 @@ export class Terraform {
     return { ...process.env, ...automation, ...stepEnvironment(this.runFolder), ...this.options.env };
   }
 
-  /** Does not write a log, because the user's own stack can have secrets. */
+  /**
+   * Runs a Terraform command with `-json`, and parses its output. Does not write a log, because the user's own stack
+   * can have secrets.
+   */
   private async readJson(command: string, ...args: readonly string[]): Promise<unknown> {
     const { folder: cwd, signal } = this.options;
     const { stdout, stderr, failure } = await runProgram(
@@ -168,7 +183,11 @@ export class Terraform {
     return parseOutputJson(stdout, `the output of terraform ${command}`, "run the same command again");
   }
 
-  /** @param awaited changes that may finish after the first Ctrl-C */
+  /**
+   * Runs a Terraform command, prints its progress, and collects its errors and planned changes.
+   *
+   * @param awaited changes that may finish after the first Ctrl-C
+   */
   private async run(args: readonly string[], awaited: readonly PlannedChange[] = []): Promise<Result> {
     const { verbose, signal } = this.options;
     throwIfInterrupted(signal, args);
@@ -259,7 +278,7 @@ export class Terraform {
         const isOwnStep = hook?.resource?.resource_type === "terraform_data";
         const isDataSource = type === "apply_complete" && hook?.action === "read";
         if ((isOwnStep || isDataSource) && !isVerbose) return [];
-        return [`  ${text}`, ...this.reasonToWait(hook)];
+        return [`  ${text}`, ...this.slowInstanceHint(hook)];
       }
       case "diagnostic":
         return diagnostic === undefined ? [] : this.report(diagnostic);
@@ -268,8 +287,11 @@ export class Terraform {
     }
   }
 
-  /** The provider does not report the errors after which it retries. */
-  private reasonToWait({
+  /**
+   * Returns a hint, once, if creating an instance is slow. The provider does not report the errors after which it
+   * retries.
+   */
+  private slowInstanceHint({
     action,
     resource,
     elapsed_seconds: elapsedSeconds = 0,
@@ -285,7 +307,7 @@ export class Terraform {
     if (detail?.includes(NOT_RUNNING) === true && severity === "warning") {
       return this.once(`warning: ${detail.replaceAll("\n\n", "\n")}`);
     }
-    if ([...WITHOUT_REASON, ...HANDLED, PROTECTED].includes(summary)) return [];
+    if ([...WITHOUT_REASON, ...SUPPRESSED_WARNINGS, PROTECTED].includes(summary)) return [];
 
     const label = severity === "error" ? "Error" : "Warning";
     const place = address === undefined || address === "" ? "" : ` (${address})`;
@@ -293,7 +315,7 @@ export class Terraform {
     return this.once(`${label}: ${summary}${place}`, ...details.filter((line) => line !== ""));
   }
 
-  /** Returns nothing if the lines were returned before. */
+  /** Returns the lines the first time, and an empty list after that, so that they are printed only once. */
   private once(...lines: readonly string[]): readonly string[] {
     const key = lines.join("\n");
     if (this.reported.has(key)) return [];
@@ -333,7 +355,7 @@ interface Result {
   readonly plain: readonly string[];
 }
 
-/** Counts like Terraform, but omits `terraform_data`, as the table of changes does. */
+/** Counts the changes like Terraform, but omits `terraform_data`, as the table of changes does. */
 function countsOf(changes: readonly PlannedChange[]): [add: number, change: number, destroy: number] {
   const count = (...actions: readonly string[]): number =>
     changes.filter(({ action }) => actions.includes(action)).length;

@@ -20,7 +20,8 @@ export function isUnspecified(host: string): boolean {
 /** Whether two client URLs have the same host and port. */
 export function haveSameAddress(url: string, endpoint: string): boolean {
   if (!URL.canParse(url)) return false;
-  const [one, other] = [addressOf(url), addressOf(endpoint)];
+  const one = addressOf(url);
+  const other = addressOf(endpoint);
   return one.host === other.host && one.port === other.port;
 }
 

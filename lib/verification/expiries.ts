@@ -1,6 +1,6 @@
 /** When the certificates in use expire, for alerts. */
 import type { X509Certificate } from "node:crypto";
-import { CA_ENDS_SOON_MS, endOf, isSignedByAny, renewalOf, subjectOf } from "../x509/facts";
+import { CA_EXPIRES_SOON_MS, expiresAt, isSignedByAny, renewalOf, subjectOf } from "../x509/facts";
 import { certificatesIn } from "../x509/pem";
 import { isPlainText } from "./addresses";
 import { isSilent, type Check, type CheckContext, type CheckedMember } from "./check";
@@ -13,7 +13,10 @@ interface Chain {
   readonly chain: readonly X509Certificate[];
 }
 
-/** The certificates that the members serve, our own, and their CAs. Shares the handshakes of the selected checks. */
+/**
+ * Returns the expiry and renewal dates of the members' certificates, our client certificate, and their CAs. Shares the
+ * handshakes of the selected checks.
+ */
 export async function certificateExpiries(
   { members, tls, expectation }: CheckContext,
   checks: readonly Check[],
@@ -27,15 +30,15 @@ export async function certificateExpiries(
     // A bundle, or the CA file during a rotation, also contains CAs that sign none of these certificates.
     const trusted = certificatesIn(purpose === "peer CA" ? tls?.peerCa : tls?.ca);
     const signing = trusted.filter((ca) => leaves.some(({ chain }) => isSignedByAny(chain, [ca])));
-    const [ca] = (signing.length > 0 ? signing : trusted).toSorted((a, b) => +endOf(b) - +endOf(a));
+    const [ca] = (signing.length > 0 ? signing : trusted).toSorted((a, b) => +expiresAt(b) - +expiresAt(a));
     if (ca === undefined) return [];
     return [{ purpose, owner: expectation?.clusterName ?? subjectOf(ca), chain: [ca] }];
   });
 
   return [...leaves, ...authorities].flatMap(({ purpose, owner, chain: [certificate] }) => {
     if (certificate === undefined) return [];
-    const renewAt = renewalOf(certificate, purpose.endsWith("CA") ? CA_ENDS_SOON_MS : undefined);
-    return [{ purpose, owner, expiresAt: endOf(certificate), renewAt }];
+    const renewAt = renewalOf(certificate, purpose.endsWith("CA") ? CA_EXPIRES_SOON_MS : undefined);
+    return [{ purpose, owner, expiresAt: expiresAt(certificate), renewAt }];
   });
 }
 

@@ -1,50 +1,58 @@
-/** What a certificate says. */
+/** Reads the dates, names, key and issuer of a certificate. */
 import type { X509Certificate } from "node:crypto";
 import { isIPv6 } from "node:net";
 import { counted } from "../common/messages";
 import { DAY_MS } from "../common/time";
 
-/** Leaves time to replace the certificates, and for a second attempt. */
-export const ENDS_SOON_MS = 30 * DAY_MS;
-/** Replacing a CA takes two rollouts to all members and clients. Certificates expire with their CA at the latest. */
-export const CA_ENDS_SOON_MS = 180 * DAY_MS;
+/**
+ * How long before its expiry a certificate is due for renewal. This leaves time to replace the certificates, and for a
+ * second attempt.
+ */
+export const EXPIRES_SOON_MS = 30 * DAY_MS;
+/**
+ * How long before its expiry a CA is due for renewal. Replacing a CA takes two rollouts to all members and clients.
+ * Certificates expire with their CA at the latest.
+ */
+export const CA_EXPIRES_SOON_MS = 180 * DAY_MS;
 
-export const beginOf = (certificate: X509Certificate): Date => new Date(certificate.validFrom);
-export const endOf = (certificate: X509Certificate): Date => new Date(certificate.validTo);
+export const validFrom = (certificate: X509Certificate): Date => new Date(certificate.validFrom);
+export const expiresAt = (certificate: X509Certificate): Date => new Date(certificate.validTo);
 
-/** Our certificates are backdated, because the clock of the machine that issues them may be ahead. */
+/** How far our certificates are backdated. The clock of the machine that issues them may be ahead. */
 export const BACKDATED_MS = 3_600_000;
 
 /**
- * The `tls.lifetime` with which a certificate was issued, in milliseconds. That is at least a minute, so a shorter
- * certificate is from a different CA, and counts in full.
+ * The `tls.lifetime` with which a certificate was issued, in milliseconds. That is its validity period without the
+ * backdating. `tls.lifetime` is at least a minute, so if less would remain, the certificate is from a different CA, and
+ * its whole period is returned.
  */
 export function lifetimeOf(certificate: X509Certificate): number {
-  const validMs = +endOf(certificate) - +beginOf(certificate);
+  const validMs = +expiresAt(certificate) - +validFrom(certificate);
   return validMs < BACKDATED_MS + 60_000 ? validMs : validMs - BACKDATED_MS;
 }
 
-/** Whole days; negative if `end` has passed. */
+/** Returns the number of whole days from `now` to `end`; negative if `end` has passed. */
 export const daysUntil = (end: Date, now: Date): number =>
   Math.floor((end.getTime() - now.getTime()) / DAY_MS);
 
 /**
- * When the certificate is due for renewal: this long before it expires, or at the start of the last third of its
+ * When the certificate is due for renewal: `soonMs` before it expires, or at the start of the last third of its
  * lifetime if that is later, like cert-manager
  * (https://cert-manager.io/docs/usage/certificate/#reissuance-triggered-by-expiry-renewal).
  */
-export function renewalOf(certificate: X509Certificate, soonMs = ENDS_SOON_MS): Date {
-  return new Date(+endOf(certificate) - Math.min(soonMs, lifetimeOf(certificate) / 3));
+export function renewalOf(certificate: X509Certificate, soonMs = EXPIRES_SOON_MS): Date {
+  return new Date(+expiresAt(certificate) - Math.min(soonMs, lifetimeOf(certificate) / 3));
 }
 
 /** Whether the certificate should be renewed: see {@link renewalOf}. */
-export function endsSoon(certificate: X509Certificate, now: Date, soonMs = ENDS_SOON_MS): boolean {
+export function expiresSoon(certificate: X509Certificate, now: Date, soonMs = EXPIRES_SOON_MS): boolean {
   return now > renewalOf(certificate, soonMs);
 }
 
-export const leftOf = (certificate: X509Certificate, now: Date): string => timeUntil(endOf(certificate), now);
+export const timeUntilExpiry = (certificate: X509Certificate, now: Date): string =>
+  timeUntil(expiresAt(certificate), now);
 
-/** `12 days`, `3 hours`, `1 minute` */
+/** Formats the time from `now` to `end`: `12 days`, `3 hours` or `1 minute`. */
 export function timeUntil(end: Date, now: Date): string {
   const minutes = Math.max(0, Math.floor((end.getTime() - now.getTime()) / 60_000));
   const hours = Math.floor(minutes / 60);
@@ -68,18 +76,18 @@ export function namesOf(certificate: X509Certificate): string[] {
     .map(canonicalName);
 }
 
-/** `0:0:0:0:0:0:0:1` -> `::1` */
+/** Shortens an IPv6 address: `0:0:0:0:0:0:0:1` becomes `::1`. Returns other names unchanged. */
 export const canonicalName = (name: string): string =>
   isIPv6(name) ? new URL(`http://[${name}]`).hostname.slice(1, -1) : name;
 
-/** The curves that etcd supports for certificates of CAs. */
+/** The curves that etcd supports for certificates of CAs, as a map from OpenSSL's names to NIST's. */
 export const CURVES: Readonly<Record<string, string>> = {
   prime256v1: "P-256",
   secp384r1: "P-384",
   secp521r1: "P-521",
 };
 
-/** `ECDSA P-256`, `RSA 2048` */
+/** Describes the certificate's public key, such as `ECDSA P-256` or `RSA 2048`. */
 export function keyOf({ publicKey }: X509Certificate): string {
   const { asymmetricKeyType: type = "unknown", asymmetricKeyDetails: details } = publicKey;
   if (details?.namedCurve !== undefined) return `ECDSA ${CURVES[details.namedCurve] ?? details.namedCurve}`;

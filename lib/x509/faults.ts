@@ -3,12 +3,12 @@ import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { counted, joinAnd } from "../common/messages";
 import { formatTime } from "../common/time";
-import { beginOf, daysUntil, endOf, isSignedBy, issuerOf, keyOf, namesOf, subjectOf } from "./facts";
+import { validFrom, daysUntil, expiresAt, isSignedBy, issuerOf, keyOf, namesOf, subjectOf } from "./facts";
 
 export interface Fault {
-  /** `outdated-ca`: a CA in its chain has expired, or is not yet valid. */
+  /** What is wrong with the certificate. `outdated-ca`: a CA in its chain has expired, or is not yet valid. */
   readonly kind: "unknown-ca" | "outdated-ca" | "expired" | "not-yet-valid" | "wrong-name" | "unsuitable";
-  /** Continues the name of the certificate: `expired on …`. */
+  /** A description that is meant to follow the name of the certificate: `expired on …`. */
   readonly message: string;
 }
 
@@ -20,16 +20,16 @@ export type Usage = keyof typeof USAGES;
 /** The CAs that the other side of a connection trusts. */
 export interface Trust {
   readonly authorities: readonly X509Certificate[];
-  /** `the CA in ca.crt` */
+  /** How messages name these CAs, for example `the CA in ca.crt`. */
   readonly title: string;
 }
 
 export interface Requirements {
   /** Host names and addresses for which the certificate must be valid. @default - none */
   readonly hosts?: readonly string[];
-  /** @default - any */
+  /** The extended key usages that the certificate must allow. @default - any */
   readonly usages?: readonly Usage[];
-  /** @default - the CA is not checked */
+  /** The trusted CAs, to one of which the certificate's chain must lead. @default - the CA is not checked */
   readonly trust?: Trust | undefined;
 }
 
@@ -54,7 +54,8 @@ export function faultsOf(
 }
 
 function timeFault(certificate: X509Certificate, now: Date): Fault | undefined {
-  const [begin, end] = [beginOf(certificate), endOf(certificate)];
+  const begin = validFrom(certificate);
+  const end = expiresAt(certificate);
   if (now > end) {
     const days = daysUntil(now, end);
     const ago = days === 0 ? "" : ` (${counted(days, "day")} ago)`;
@@ -65,7 +66,10 @@ function timeFault(certificate: X509Certificate, now: Date): Fault | undefined {
     : undefined;
 }
 
-/** Like Go and therefore etcd, this ignores the common name. */
+/**
+ * Returns a fault if the certificate is not valid for all hosts. Like Go and therefore etcd, this ignores the common
+ * name.
+ */
 function nameFault(certificate: X509Certificate, hosts: readonly string[]): Fault | undefined {
   const wrong = hosts.filter((host) =>
     isIP(host) === 0
@@ -83,8 +87,8 @@ function nameFault(certificate: X509Certificate, hosts: readonly string[]): Faul
 }
 
 /**
- * `lacks the extended key usage clientAuth`; `undefined` if it has all of them. Without the extension, a certificate
- * can be used for everything.
+ * Describes the required usages that a certificate lacks, such as `lacks the extended key usage clientAuth`;
+ * `undefined` if it has all of them. Without the extension, a certificate can be used for everything.
  */
 export function missingUsages({ keyUsage }: X509Certificate, required: readonly Usage[]): string | undefined {
   // `undefined` if there are none, unlike in Node's types.
@@ -148,7 +152,7 @@ function issuerFault(
   return { kind: "unknown-ca", message: `is signed by ${signer}, not by ${title}` };
 }
 
-/** The issuers up to one that is trusted; undefined if there is none. */
+/** Returns the chain of issuers from the certificate to a trusted CA; undefined if there is none. */
 function issuersOf(
   certificate: X509Certificate,
   others: readonly X509Certificate[],

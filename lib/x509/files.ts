@@ -10,9 +10,9 @@ import { faultsOf, type Fault, type Requirements } from "./faults";
 import { certificatesIn, privateKeyIn } from "./pem";
 
 export interface PemFile {
-  /** How messages name it, for example `--key client.key`. */
+  /** How messages name the file, for example `--key client.key`. */
   readonly title: string;
-  /** For the commands in remedies. */
+  /** The path as it was given, for the commands in remedies. */
   readonly path: string;
   readonly content: Buffer;
 }
@@ -21,16 +21,20 @@ export interface FileProblem extends Diagnostic {
   readonly kind: "missing" | "unreadable" | "encrypted" | "unusable" | "wrong-key" | Fault["kind"];
   /** The file that is missing. */
   readonly path?: string;
-  /** The parts of a message that begins with the title of a file. */
+  /** The message, split into the file's title and the rest. Set only if the message begins with the title. */
   readonly about?: { readonly title: string; readonly fault: string };
 }
 
-/** @param fault continues the title of the file: `does not exist` */
+/**
+ * Creates a problem whose message is the file's title, followed by the fault.
+ *
+ * @param fault for example `does not exist`
+ */
 export function problemOf(kind: FileProblem["kind"], title: string, fault: string, remedy = ""): FileProblem {
   return { kind, message: `${title} ${fault}`, about: { title, fault }, remedy };
 }
 
-/** The message and the remedy of an error for all problems. Consecutive problems can share a remedy. */
+/** Combines problems into the message and the remedy of one error. Consecutive problems can share a remedy. */
 export function summarize(problems: readonly Diagnostic[]): Diagnostic {
   const lines = problems.flatMap(({ message, remedy }, index) =>
     remedy === problems[index + 1]?.remedy ? [message] : [message, `  ${remedy.replaceAll("\n", "\n  ")}`],
@@ -39,8 +43,10 @@ export function summarize(problems: readonly Diagnostic[]): Diagnostic {
 }
 
 /**
- * @param path relative to the folder
- * @param origin what names the file, for example `--key`
+ * Reads a file without parsing it, or returns why it cannot be read.
+ *
+ * @param path relative to `folder`
+ * @param origin the option or setting that the path comes from, for example `--key`
  */
 export function readPemFile(path: string, origin?: string, folder = ""): PemFile | FileProblem {
   const title = origin === undefined ? path : `${origin} ${path}`;
@@ -110,7 +116,10 @@ function fileProblems(
   return [problemOf("unusable", title, `is not a PEM ${expected}`, remedy)];
 }
 
-/** Like etcd, expects the certificate of the key first, followed by those of its CAs. */
+/**
+ * Returns a problem if the private key does not belong to the certificate. Like etcd, expects the certificate of the
+ * key first, followed by those of its CAs.
+ */
 function matchProblems(cert: PemFile, key: PemFile): FileProblem[] {
   const [first, ...others] = certificatesIn(cert.content);
   const privateKey = privateKeyIn(key.content);
@@ -136,7 +145,7 @@ export function certificateProblems(
     "unknown-ca": `use files that belong together; if an intermediate CA has signed it, append the certificate of that CA to ${path}`,
     "outdated-ca":
       "replace the certificate of this CA with a new one with the same key, here and in the files of the members",
-    "not-yet-valid": "correct the clock of this machine",
+    "not-yet-valid": "check the clocks of this machine and of the machine that issued the certificate",
   };
   return faultsOf(chain, requirements, now).map(({ kind, message }) => {
     const remedy =
@@ -146,7 +155,10 @@ export function certificateProblems(
   });
 }
 
-/** Keeps the subject, which is the name of an etcd user for client certificates. */
+/**
+ * Returns an `openssl req` command that creates a new key and a signing request to replace the certificate. Keeps the
+ * subject, which is the name of an etcd user for client certificates.
+ */
 function requestCommand(
   certificate: X509Certificate,
   path: string,

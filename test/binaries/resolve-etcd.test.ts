@@ -203,7 +203,7 @@ test("resolveEtcd: does not download an unpinned release, and the error contains
   expect(error.message).toContain(`release: no checksum for ${tarball}`);
   expect(server.requests).toEqual([]);
   expect(error.remedy).toContain(
-    `\n  etcd:\n    release: 3.9.1\n    sha256:\n      ${ARCHITECTURE}: <sha256 of ${tarball}>\n`,
+    `\n  etcd:\n    release: 3.9.1\n    sha256:\n      ${ARCHITECTURE}: <sha256 of ${tarball}>`,
   );
 });
 

@@ -37,7 +37,7 @@ afterEach(async () => {
 const url = (): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}/etcd.tar.gz`;
 
 function get(sha256 = SHA256): Promise<CachedTarball> {
-  return cachedTarball({ url: url(), sha256, cacheDir, say: (line) => lines.push(line) });
+  return cachedTarball({ url: url(), sha256, cacheDir, onLine: (line) => lines.push(line) });
 }
 
 test("cachedTarball: uses a file that the user has put in the cache", async () => {

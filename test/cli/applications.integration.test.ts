@@ -84,6 +84,20 @@ describe("with auth: true", () => {
     expect((await run(PATRONI)).stderr).toBe("");
   });
 
+  test("etcdctl and services: advise --user for a certificate without a common name", async () => {
+    const file = "pki/e2e.local/clients/patroni";
+    const env = { ETCDCTL_PASSWORD: read("clients/patroni.password").trim(), ETCDCTL_COMMAND_TIMEOUT: "30s" };
+    for (const command of [
+      "etcdctl --client patroni get /service/db/a",
+      `services list --prefix /service/db/ --cert ${file}.crt --key ${file}.key`,
+    ]) {
+      expect(await fails(command)).toMatch(/has no common name.*\n.*--user NAME.*ETCDCTL_PASSWORD/);
+      const withUser = command.replace(" --", " --user patroni --");
+      const { code, output } = await project.run(withUser.split(" "), { env });
+      expect(code, output).toBe(0);
+    }
+  });
+
   test("pki renew: keeps certificates without a common name", async () => {
     const files = ["clients/patroni.crt", "members/etcd-0/gateway.crt"];
     const before = files.map(read);

@@ -12,6 +12,7 @@ import {
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TARGETS } from "../../lib/cluster/cluster";
+import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
 import { loadCluster } from "../../lib/project/definition-file";
 import { cli, inEmptyFolder, namesHere } from "../support/in-process";
 import { skipWithout } from "../support/skip";
@@ -25,6 +26,15 @@ test.each(TARGETS)("init: writes a definition for %s with which monitoring works
   expect(await loadCluster({})).toMatchObject({ name: "locks", target });
   expect(read("cluster.yaml")).toContain("plain HTTP");
   expect(await cli("monitoring")).toMatchObject({ code: EXIT.ok, stderr: "" });
+});
+
+test.each([
+  ["aws", DEFAULT_RELEASE],
+  ["ssh", DEFAULT_RELEASE],
+  ["local", undefined],
+])("init: for %s, sets etcd.release to %s", async (target, release) => {
+  await cli("init", "--target", target);
+  expect((await loadCluster({})).etcd).toMatchObject({ release, isDefaultRelease: false });
 });
 
 test("init: is the advice for a missing definition, and defaults to a local cluster", async () => {

@@ -19,7 +19,6 @@ test("definition: the error for an unpinned release contains the lines that pin 
         release: 3.7.99
         sha256:
           arm64: <sha256 of etcd-v3.7.99-linux-arm64.tar.gz>
-    or set etcd.release to 3.7.3, whose checksums are included
 1 error in the definition; nothing was changed
 `);
   const lines = stderr.split("\n").slice(3, 6).join("\n").replaceAll(/^ {6}/gm, "");

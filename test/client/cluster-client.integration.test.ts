@@ -80,7 +80,7 @@ describe("Members.hedged", () => {
           callTimeoutMs: 1000,
         });
         // This member is now asked last.
-        left.all.find(({ endpoint }) => endpoint.url === suspect.endpoint)!.suspect();
+        left.all.find(({ endpoint }) => endpoint.url === suspect.endpoint)!.markUnresponsive();
         const read = left.hedged((member) =>
           member.call((etcd, options) => etcd.kv.range({ key: Buffer.from("a") }, options)),
         );

@@ -3,13 +3,17 @@ import {
   compareReleases,
   DEFAULT_RELEASE,
   LINE_SUPPORT,
+  minorVersion,
   newestPinned,
   OLDEST_SUPPORTED_RELEASE,
   pinnedSha256,
+  pinningAdvice,
+  RELEASE_LINES,
   releaseChangeProblem,
   type ReleaseLine,
 } from "../../lib/cluster/etcd-release";
 import pinned from "../../lib/cluster/etcd-releases.json";
+import { RELEASES } from "../support/etcd";
 
 test("compareReleases: compares numbers, and sorts a minor version after its patch releases", () => {
   const releases = ["3.6.9", "3.10.0", "3.6.14", "3.6", "3.5.30", "4.0.0"];
@@ -61,4 +65,14 @@ describe("pinned releases", () => {
     expect(new Set(sums).size).toBe(2 * releases.length);
     expect(pinnedSha256("constructor", "amd64")).toBeUndefined();
   });
+});
+
+test("supported minor versions: each has a release that the tests run", () => {
+  expect(RELEASES.map(minorVersion), "update RELEASES in test/support/etcd.ts").toEqual(RELEASE_LINES);
+});
+
+test("pinningAdvice: suggests a newer pinned release, but never an older one", () => {
+  expect(pinningAdvice("3.5.5", ["amd64"])).toContain(`or set etcd.release to ${newestPinned("3.5")},`);
+  expect(pinningAdvice("3.5.99", ["amd64"])).not.toContain("or set");
+  expect(pinningAdvice("3.99.0", ["amd64"])).not.toContain("or set");
 });

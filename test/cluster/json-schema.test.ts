@@ -7,6 +7,7 @@ import { parse } from "yaml";
 import { defineCluster, parseCluster } from "../../lib/cluster/define";
 import type { JsonSchema } from "../../lib/cluster/schema-issues";
 import { definitionJsonSchema, describedYaml } from "../support/definition-docs";
+import { VARIANTS } from "../support/definitions";
 
 const read = (file: string) => readFileSync(resolve(file), "utf8");
 const schema = definitionJsonSchema();
@@ -70,6 +71,11 @@ describe("examples", () => {
     expect(parseCluster(read(file), { file }).members.length).toBeGreaterThan(0);
   });
 
+  test.each(EXAMPLES)("%s sets etcd.release, unless it is local", (file) => {
+    const { target, etcd } = parse(read(file)) as { target: string; etcd?: { release?: string } };
+    expect(etcd?.release === undefined).toBe(target === "local");
+  });
+
   test.each(EXAMPLES)("%s names its schema for editors", (file) => {
     expect(read(file)).toMatch(
       /^# yaml-language-server: \$schema=\.\.\/lib\/cluster\/cluster\.schema\.json\n/,
@@ -78,6 +84,21 @@ describe("examples", () => {
 });
 
 type Node = Record<string, unknown>;
+
+/** Paths of the keys in a schema that none of the values has. */
+function unusedKeys(schema: JsonSchema, values: readonly unknown[], path: string): string[] {
+  const { properties = {} } = schema.items ?? schema;
+  return Object.entries(properties).flatMap(([key, inner]) => {
+    const used = values.flatMap((value) => (value as Node)[key] ?? []);
+    return used.length === 0 ? [`${path}.${key}`] : unusedKeys(inner, used, `${path}.${key}`);
+  });
+}
+
+test("aws: each key is in a variant that the tests synthesize", () => {
+  const sections = Object.values(VARIANTS).map(({ aws }) => aws);
+  const unused = unusedKeys(schema.properties!["aws"]!, sections, "aws");
+  expect(unused, "add these keys to VARIANTS in test/support/definitions.ts").toEqual([]);
+});
 
 /** Documented defaults of all keys that can be the only key of their mapping. */
 function defaultsOf(schema: JsonSchema, path: string[] = []): { path: string[]; value: unknown }[] {

@@ -1,23 +1,36 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { temporaryFolder } from "../support/temporary-folder";
 
 const sums = (digit: string) => ({ amd64: digit.repeat(64), arm64: digit.repeat(63).concat("0") });
 const TABLE = {
   source: "a mirror",
+  lines: { "3.7": {}, "3.6": {} },
   releases: { "3.7.9": sums("1"), "3.6.2": sums("2"), "3.6.0": sums("3") },
 };
 
+const TABLE_FILE = "lib/cluster/etcd-releases.json";
+const withRelease = (release: string): string => `name: a\netcd:\n  release: ${release} # a comment\n`;
+const CHECKOUT = {
+  [TABLE_FILE]: JSON.stringify(TABLE),
+  "cluster.yaml": withRelease("3.6.2"),
+  "examples/nested/cluster.yaml": withRelease("3.7.9"),
+  "examples/cluster-full.yaml": withRelease("3.6.0"),
+  "examples/local.yaml": "name: a\n",
+};
+
 /** Runs the script against a mirror with these releases, each with the HTTP status of its SHA256SUMS file. */
-async function pinReleases(published: Readonly<Record<string, number>>) {
+async function pinReleases(published: Readonly<Record<string, number>>, files: Record<string, string> = {}) {
   const folder = temporaryFolder("pin");
-  const file = join(folder, "etcd-releases.json");
-  writeFileSync(file, JSON.stringify(TABLE));
+  for (const [file, text] of Object.entries({ ...CHECKOUT, ...files })) {
+    mkdirSync(dirname(join(folder, file)), { recursive: true });
+    writeFileSync(join(folder, file), text);
+  }
   const server = createServer(({ url = "" }, response) => {
     const release = /^\/v(.*)\/SHA256SUMS$/.exec(url)?.[1] ?? "";
     const { amd64, arm64 } = sums("a");
@@ -35,11 +48,12 @@ async function pinReleases(published: Readonly<Record<string, number>>) {
     rmSync(folder, { recursive: true });
   });
   const baseUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const script = spawn(process.execPath, [".config/build/pin-releases.mjs", baseUrl, file], {
+  const script = spawn(process.execPath, [".config/build/pin-releases.mjs", baseUrl, folder], {
     stdio: ["ignore", "ignore", "ignore"],
   });
   const [code] = (await once(script, "exit")) as [number];
-  return { code, table: JSON.parse(readFileSync(file, "utf8")) as typeof TABLE };
+  const read = (file: string): string => readFileSync(join(folder, file), "utf8");
+  return { code, read, table: JSON.parse(read(TABLE_FILE)) as typeof TABLE };
 }
 
 test("pin-releases: adds new and skipped releases, newest first", async () => {
@@ -60,4 +74,19 @@ test("pin-releases: changes nothing when a checksum file cannot be downloaded", 
   const { code, table } = await pinReleases({ "3.6.1": 200, "3.7.10": 503 });
   expect(code).not.toBe(0);
   expect(table).toEqual(TABLE);
+});
+
+test("pin-releases: finds the releases of a new minor version, and fails if it has none", async () => {
+  const files = { [TABLE_FILE]: JSON.stringify({ ...TABLE, lines: { "3.8": {}, ...TABLE.lines } }) };
+  const { table } = await pinReleases({ "3.8.0": 200, "3.8.1": 200 }, files);
+  expect(Object.keys(table.releases).slice(0, 3)).toEqual(["3.8.1", "3.8.0", "3.7.9"]);
+  expect((await pinReleases({}, files)).code).toBe(1);
+});
+
+test("pin-releases: raises etcd.release in our definitions, within its minor version", async () => {
+  const { read } = await pinReleases({ "3.6.3": 200, "3.7.10": 200 });
+  expect(read("cluster.yaml")).toBe(withRelease("3.6.3"));
+  expect(read("examples/nested/cluster.yaml")).toBe(withRelease("3.7.10"));
+  for (const file of ["examples/cluster-full.yaml", "examples/local.yaml"] as const)
+    expect(read(file)).toBe(CHECKOUT[file]);
 });

@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { SETTING_KEYS, SETTINGS, settingVariables, type SettingsInput } from "../../lib/cluster/settings";
 import { renderEnvFile } from "../../lib/rendering/env-file";
-import { etcdBinaries } from "../support/etcd";
+import { etcdBinaries, RELEASES } from "../support/etcd";
 import { freePorts } from "../support/free-ports";
 import { onLocal, PkiProject } from "../support/pki-project";
 import { SETTING_SAMPLES, settingSamples } from "./settings-samples";
@@ -13,32 +13,31 @@ import { SETTING_SAMPLES, settingSamples } from "./settings-samples";
 const START_DEADLINE_MS = 30_000;
 const DATA_DIR = `data of 'etcd' "$1" \\ # %n é`;
 
-test.each([
-  ["3.5", 0],
-  ["3.6", 1],
-  ["3.7", 2],
-])("etcd %s: starts with the defaults and with every setting, and knows all variables", async (_, index) => {
-  const log = await logOfStart(index, SETTING_SAMPLES);
-  expect(unrecognized(log)).toEqual([]);
-  // etcd 3.6 and 3.7 deprecate --max-snapshots without a replacement.
-  expect(log.match(/--[\w-]+ is deprecated/g) ?? []).toEqual(
-    index === 0 ? [] : ["--max-snapshots is deprecated"],
-  );
-  const start = log.split("\n").find((line) => line.includes('"starting an etcd server"'));
-  expect(JSON.parse(start ?? "{}")).toMatchObject({
-    "data-dir": DATA_DIR,
-    "heartbeat-interval": "150ms",
-    "election-timeout": "1.5s",
-    "initial-election-tick-advance": false,
-    "snapshot-count": 5000,
-    "quota-backend-bytes": 4 * 2 ** 30,
-    "pre-vote": true,
-    "corrupt-check-time-interval": "4h0m0s",
-    "auto-compaction-mode": "periodic",
-    "auto-compaction-retention": "1h30m0s",
-  });
-  expect(unrecognized(await logOfStart(index, {}))).toEqual([]);
-});
+test.each(RELEASES.map((release, index) => [release, index] as const))(
+  "etcd %s: starts with the defaults and with every setting, and knows all variables",
+  async (_, index) => {
+    const log = await logOfStart(index, SETTING_SAMPLES);
+    expect(unrecognized(log)).toEqual([]);
+    // etcd 3.6 and 3.7 deprecate --max-snapshots without a replacement.
+    expect(log.match(/--[\w-]+ is deprecated/g) ?? []).toEqual(
+      index === 0 ? [] : ["--max-snapshots is deprecated"],
+    );
+    const start = log.split("\n").find((line) => line.includes('"starting an etcd server"'));
+    expect(JSON.parse(start ?? "{}")).toMatchObject({
+      "data-dir": DATA_DIR,
+      "heartbeat-interval": "150ms",
+      "election-timeout": "1.5s",
+      "initial-election-tick-advance": false,
+      "snapshot-count": 5000,
+      "quota-backend-bytes": 4 * 2 ** 30,
+      "pre-vote": true,
+      "corrupt-check-time-interval": "4h0m0s",
+      "auto-compaction-mode": "periodic",
+      "auto-compaction-retention": "1h30m0s",
+    });
+    expect(unrecognized(await logOfStart(index, {}))).toEqual([]);
+  },
+);
 
 // 3.6 still accepts the names of 3.5, but some of them not beside the new ones.
 test.each([

@@ -3,7 +3,7 @@ import { homedir, tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
-import { renderUserData } from "../../lib/rendering/user-data";
+import { renderUserData } from "../../lib/rendering/member-files";
 import { ALL_KEYS, aws, defaultCluster, REGION, VARIANTS } from "../support/definitions";
 import { synthesize, type Synthesized } from "../support/synthesized";
 import { temporaryFolder } from "../support/temporary-folder";

@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { DefinitionError, EtcdCluster, parseCluster, type CloudInitDefinition } from "../../lib";
 import { MACHINE } from "../../lib/rendering/machine-layout";
-import { renderMemberFiles, renderUserData } from "../../lib/rendering/user-data";
+import { renderMemberFiles, renderUserData } from "../../lib/rendering/member-files";
 import { aws, REGION } from "../support/definitions";
 import { Synthesized } from "../support/synthesized";
 

@@ -201,7 +201,7 @@ describe("expiry", () => {
   test("pkiMistakes: reports a clock that is behind", async () => {
     const project = await PkiProject.withCertificates(CLUSTER);
     expect(told(project, { now: daysFromNow(-1) })[0]).toMatch(
-      /client-ca\.crt is not valid before .* \(now: .*\) -> correct the clock of this machine/,
+      /client-ca\.crt is not valid before .* \(now: .*\) -> check the clocks of this machine and of/,
     );
   });
 });

@@ -7,7 +7,7 @@ import type { AwsCluster, AwsMember } from "../../lib/cluster/cluster";
 import { memberTlsFiles } from "../../lib/cluster/pki-layout";
 import { ensurePki } from "../../lib/pki/issue";
 import { programs, renderSetupScript } from "../../lib/rendering/programs";
-import { renderUserDataFiles } from "../../lib/rendering/user-data";
+import { renderUserDataFiles } from "../../lib/rendering/member-files";
 import { aws, REGION } from "../support/definitions";
 import { defaultEtcd } from "../support/etcd";
 import { isRoot, type PrivateMachine } from "../support/private-machine";

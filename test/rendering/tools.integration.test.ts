@@ -7,7 +7,7 @@ import { renderBackupFiles } from "../../lib/rendering/backup-files";
 import { dataPaths, MACHINE } from "../../lib/rendering/machine-layout";
 import { quoteValue } from "../../lib/rendering/quoting";
 import { renderTemplate } from "../../lib/rendering/template";
-import { renderMemberFiles, renderUserData } from "../../lib/rendering/user-data";
+import { renderMemberFiles, renderUserData } from "../../lib/rendering/member-files";
 import { debianTool } from "../support/debian-tools";
 import { aws, REGION, TLS } from "../support/definitions";
 import { ruff } from "../support/ruff";

@@ -170,5 +170,12 @@ export const VARIANTS = {
     instanceType: "m7i.large",
     preventDestroy: false,
   }),
+  "additions to cloud-init": inNewVpc({
+    cloudInit: {
+      write_files: [{ path: "/etc/motd", content: "etcd", permissions: "0644" }],
+      packages: ["htop"],
+      runcmd: ["true"],
+    },
+  }),
   "state in a bucket": inNewVpc({ state: { bucket: "platform-states" } }),
 } satisfies Readonly<Record<string, Partial<ClusterDefinition>>>;

@@ -35,7 +35,7 @@ export interface TestEtcd {
 }
 
 /** The latest release of each supported minor version, oldest first. */
-const RELEASES = ["3.5.36", "3.6.17", "3.7.4"] as const;
+export const RELEASES = ["3.5.36", "3.6.17", "3.7.4"] as const;
 const DEFAULT_RELEASE = RELEASES[1];
 const PROGRAMS = ["etcd", "etcdctl", "etcdutl"] as const;
 /** The last Debian release with etcd 3.4. */
@@ -133,7 +133,7 @@ async function downloadRelease(
     const sha256 =
       pinnedSha256(release, architecture) ?? (await fetchChecksums(checksumsUrl(release))).get(name);
     if (sha256 === undefined) return `SHA256SUMS does not list ${name}`;
-    const { file } = await cachedTarball({ url, sha256, cacheDir: defaultCacheDir(), say: console.log });
+    const { file } = await cachedTarball({ url, sha256, cacheDir: defaultCacheDir(), onLine: console.log });
     const files = PROGRAMS.map((program) => `${basename(name, ".tar.gz")}/${program}`);
     await publishFolder(folder, (into) =>
       run("tar", ["-xzf", file, "--strip-components=1", "--no-same-owner", ...files], into),

@@ -1,7 +1,7 @@
 /** Delays the syncs of a running etcd. This needs the right to trace it, which root has. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { onTestFinished, vi } from "vitest";
-import { orUndefined } from "../../lib/common/errors";
+import { tryOrUndefined } from "../../lib/common/errors";
 import { endGroup, startCaptured } from "./captured-program";
 import { debianTool } from "./debian-tools";
 import { HANG_MS, SOON } from "./timeouts";
@@ -37,7 +37,7 @@ export async function slowDisk(
 /** Blocks the next sync of the write-ahead log. The member still returns its status. */
 export function hangDisk(pid: number): Promise<() => Promise<void>> {
   const files = readdirSync(`/proc/${pid}/fd`).map((fd) =>
-    orUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`)),
+    tryOrUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`)),
   );
   const logs = files.flatMap((file) => (file?.endsWith(".wal") === true ? file : []));
   return slowDisk(pid, HANG_MS, logs);

@@ -1,6 +1,6 @@
 /** Healthy clusters with different TLS settings. The fault matrix has the unhealthy ones. */
 import { readFile, rm } from "node:fs/promises";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { verify, type VerificationReport, type VerifyOptions } from "../../lib/verification";
 import { TestAuthority } from "../support/certificates";
 import { defaultEtcd } from "../support/etcd";
@@ -157,4 +157,23 @@ test("verify: reports expired peer certificates of members that wait for a quoru
     remedy: "Renew them.",
   };
   await expect.poll(results, { timeout: 60_000 }).toMatchObject([result, result]);
+});
+
+test("verify: names the clocks if this machine is two hours ahead, and has issued the client certificate", async () => {
+  const cluster = await start({});
+  const verifyWithNewCertificate = async () => {
+    const { certFile, keyFile } = await cluster.secrets!.clientAuthority.issue(`client-${Date.now()}`);
+    const tls = { ...cluster.tls, cert: await readFile(certFile), key: await readFile(keyFile) };
+    const report = await ask(cluster, { tls, checks: ["member-answers"], callTimeoutMs: 20_000 });
+    return check(report, "member-answers").results;
+  };
+
+  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 2 * 3_600_000, shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+  expect(await verifyWithNewCertificate()).toMatchObject([
+    { outcome: "failed", remedy: expect.stringContaining("clocks of the member and of") },
+  ]);
+
+  vi.useRealTimers();
+  expect(await verifyWithNewCertificate()).toMatchObject([{ outcome: "passed" }]);
 });

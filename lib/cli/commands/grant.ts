@@ -98,6 +98,8 @@ async function grant(name: string | undefined, options: GrantOptions, signal: Ab
 }
 
 /**
+ * Converts the options to a request to grant or revoke permissions.
+ *
  * @returns undefined if permissions are only to be listed
  * @throws {UsageError} with all errors at once
  */
@@ -193,7 +195,8 @@ function stepLine(name: string, step: GrantStep): string {
       return line("granted", `role ${step.role} to user ${name}`);
     case "grant":
     case "revoke": {
-      const [access, keys] = [accessWords(step.requested), rangeWords(step.requested)];
+      const access = accessWords(step.requested);
+      const keys = rangeWords(step.requested);
       if (step.kind === "grant") return line("granted", `${access} on ${keys} to role ${name}`);
       if (step.isNeeded) return line("revoked", `${access} on ${keys} from role ${name}`);
       return `nothing to revoke: role ${name} has no permission to ${access} ${keys}`;
@@ -201,7 +204,7 @@ function stepLine(name: string, step: GrantStep): string {
   }
 }
 
-/** `schemaVersion` increases when a field is removed or changes its meaning. */
+/** Formats the report as JSON. `schemaVersion` increases when a field is removed or changes its meaning. */
 function renderJson({ isAuthEnabled, steps, users, fullAccess }: GrantReport, name = ""): string {
   const report = {
     schemaVersion: 1,
@@ -220,7 +223,8 @@ function renderJson({ isAuthEnabled, steps, users, fullAccess }: GrantReport, na
 }
 
 /**
- * Keys are in base64, because they can contain any bytes. `prefix` is null for other ranges, and if it is not UTF-8.
+ * Converts a permission for the JSON output. Keys are in base64, because they can contain any bytes. `prefix` is null
+ * for other ranges, and if it is not UTF-8.
  */
 function permissionJson(permission: Permission): object {
   const { key, range_end } = permission;

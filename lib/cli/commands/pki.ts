@@ -15,7 +15,7 @@ import { pkiWarnings } from "../../pki/validate";
 import { loadForPki, requirePkiFolder } from "../../project/certificates";
 import { explicitDefinition, type DefinitionOptions } from "../../project/definition-file";
 import { oneOf } from "../../project/options";
-import { ENDS_SOON_MS } from "../../x509/facts";
+import { EXPIRES_SOON_MS } from "../../x509/facts";
 import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode, type Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
@@ -186,11 +186,11 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
   const cluster = await loadForPki(options, printLine);
   requirePkiFolder(cluster);
 
-  const endingCas = casEndingWithin(withinMs ?? ENDS_SOON_MS, listCertificates(cluster));
+  const expiring = authoritiesExpiringWithin(withinMs ?? EXPIRES_SOON_MS, listCertificates(cluster));
   // Certificates end with their CA, so a cron job must not succeed.
-  const mustFail = names.length === 0 && endingCas.length > 0;
-  const problem = `${joinAnd(endingCas.map(({ message }) => message))}; a certificate cannot outlast its CA`;
-  if (mustFail && endingCas.some(({ isExpired }) => isExpired)) {
+  const mustFail = names.length === 0 && expiring.length > 0;
+  const problem = `${joinAnd(expiring.map(({ message }) => message))}; a certificate cannot outlast its CA`;
+  if (mustFail && expiring.some(({ isExpired }) => isExpired)) {
     throw new ExternalError(problem, {
       remedy: `run ${quotedCommand("pki rotate-ca --allow-downtime")}: it replaces both CAs and all certificates, and keeps the data`,
     });
@@ -208,12 +208,12 @@ async function renew(names: readonly string[], options: RenewOptions, signal: Ab
   pkiWarnings(cluster).forEach(printWarning);
 }
 
-function casEndingWithin(withinMs: number, listed: readonly ListedCertificate[]) {
+function authoritiesExpiringWithin(withinMs: number, listed: readonly ListedCertificate[]) {
   return listed.flatMap(({ purpose, certFile, certificate }) => {
     if (!purpose.endsWith("CA") || certificate === undefined) return [];
     const leftMs = certificate.notAfter.getTime() - Date.now();
-    const isEnding = leftMs <= withinMs;
-    if (!isEnding) return [];
+    const isExpiring = leftMs <= withinMs;
+    if (!isExpiring) return [];
 
     const isExpired = leftMs < 0;
     const expires = isExpired ? "expired" : "expires";
@@ -251,11 +251,14 @@ function renderTable(listed: readonly ListedCertificate[]): string {
 
 function statusOf({ problems, certificate, certFile, hasKey }: ListedCertificate): string {
   if (problems.length > 0) return reasons(certFile, problems);
-  const status = certificate?.endsSoon === true ? "expires soon" : "valid";
+  const status = certificate?.expiresSoon === true ? "expires soon" : "valid";
   return hasKey ? status : `${status}, key not on this machine`;
 }
 
-/** Unknown values are `null`. `schemaVersion` increases when a field is removed or changes its meaning. */
+/**
+ * Formats the certificates as JSON. Unknown values are `null`. `schemaVersion` increases when a field is removed or
+ * changes its meaning.
+ */
 function renderJson(cluster: string, listed: readonly ListedCertificate[]): string {
   const certificates = listed.map(({ certificate, problems, ...known }) => ({
     ...known,
@@ -265,7 +268,7 @@ function renderJson(cluster: string, listed: readonly ListedCertificate[]): stri
     notBefore: certificate?.notBefore.toISOString() ?? null,
     notAfter: certificate?.notAfter.toISOString() ?? null,
     daysLeft: certificate?.daysLeft ?? null,
-    endsSoon: certificate?.endsSoon ?? null,
+    endsSoon: certificate?.expiresSoon ?? null,
     endsWithCa: certificate?.endsWithCa ?? null,
     problems: problems.map(({ message }) => message),
   }));

@@ -18,13 +18,13 @@ export function warnAboutDisabledAuth(
       "authentication is not enabled: every client can read and write all keys, and create users that keep this access",
     remedy: [
       `to enable it, grant the clients that already use the cluster their permissions, then ${edit}run:`,
-      ...(up === undefined ? enableAuth(tls) : [up]).map((command) => `  ${command}`),
+      ...(up === undefined ? commandsToEnableAuth(tls) : [up]).map((command) => `  ${command}`),
     ].join("\n  "),
   });
 }
 
 /** Returns the commands that enable authentication and give the current user the role root. */
-function enableAuth(tls: TlsOptions | undefined): string[] {
+function commandsToEnableAuth(tls: TlsOptions | undefined): string[] {
   const operator = commonNameOf(tls) || undefined;
   const users = operator === undefined ? [ROOT] : [...new Set([ROOT, quoteForShell(operator)])];
   const noPassword = operator === undefined ? "" : " --no-password";

@@ -3,10 +3,10 @@ import { formatCidr, isPrivate, isWiderThanPrivate, overlap, parseIpv4, validRan
 import { natSubnetCidr, newVpcCidr } from "../members";
 import { duplicatesAt, issueAt, repeated, type Rule } from "./rule";
 
-/** Has room for three /28 subnets and the NAT gateway's. */
+/** Prefix length of the smallest allowed new VPC. It has room for three /28 subnets and the NAT gateway's. */
 const SMALLEST_NEW_VPC = 24;
 
-/** VPC, subnets, routes and client access. */
+/** Rules for the VPC, subnets, routes and client access. */
 export const awsNetworkRules: readonly Rule[] = [
   function* targetAwsNeedsAws({ aws, target }) {
     if (target === "aws" && aws === undefined) {
@@ -130,7 +130,7 @@ export const awsNetworkRules: readonly Rule[] = [
     // The default VPC only has routes inside the VPC and to S3.
     const { vpcId, internet = "none" } = aws?.network ?? {};
     if (target !== "aws" || aws === undefined || etcd.source !== "download") return;
-    if (vpcId === undefined && internet === "none" && !isNear(etcd.downloadBaseUrl)) {
+    if (vpcId === undefined && internet === "none" && !hasPrivateAddress(etcd.downloadBaseUrl)) {
       yield issueAt(
         "etcd.source",
         '"download" requires internet access',
@@ -199,7 +199,7 @@ export const awsNetworkRules: readonly Rule[] = [
 ];
 
 /** Whether the URL has a private address. Host names do not count, because they are resolved inside the VPC. */
-function isNear(downloadBaseUrl: string): boolean {
+function hasPrivateAddress(downloadBaseUrl: string): boolean {
   const address = parseIpv4(new URL(downloadBaseUrl).hostname);
   return address.ok && isPrivate(address.value);
 }

@@ -1,13 +1,16 @@
-import { ACCOUNT_ID_LENGTH, ownBucketName } from "../bucket";
+import { ACCOUNT_ID_LENGTH, defaultBucketName } from "../bucket";
 import { ROOT_VOLUME_SIZE_BYTES } from "../definition-aws";
 import { namedMembers, usesSessionManager } from "../members";
 import { formatSize } from "../units";
 import { duplicatesAt, issueAt, type Rule } from "./rule";
 
-/** Valid in certificates and for all resolvers. https://www.rfc-editor.org/rfc/rfc1123#section-2.1 */
+/**
+ * Matches a DNS label that is valid in certificates and for all resolvers.
+ * https://www.rfc-editor.org/rfc/rfc1123#section-2.1
+ */
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
-/** Instances, buckets, IAM and DNS names. */
+/** Rules for instances, buckets, IAM and DNS names. */
 export const awsRules: readonly Rule[] = [
   function* memberNamesAsDnsLabels(definition) {
     if (definition.aws?.dns === undefined) return;
@@ -16,7 +19,7 @@ export const awsRules: readonly Rule[] = [
         yield issueAt(
           `members.${index}.name`,
           `must be a DNS label if aws.dns is set (lowercase letters, digits and hyphens), got "${name}"`,
-          `use e.g. "${likeLabel(name)}", or remove aws.dns`,
+          `use e.g. "${toDnsLabel(name)}", or remove aws.dns`,
         );
       }
     }
@@ -25,7 +28,7 @@ export const awsRules: readonly Rule[] = [
     if (aws?.state === undefined) return;
     const { bucket, state, region } = aws;
     const remedy = "use a separate bucket for the state: the cluster's bucket is destroyed with the cluster";
-    const ours = ownBucketName(name, `\\d{${ACCOUNT_ID_LENGTH}}`, region);
+    const ours = defaultBucketName(name, `\\d{${ACCOUNT_ID_LENGTH}}`, region);
     if (bucket.name === state.bucket) {
       yield issueAt(
         "aws.bucket.name",
@@ -75,7 +78,7 @@ export const awsRules: readonly Rule[] = [
   },
 ];
 
-function likeLabel(name: string): string {
+function toDnsLabel(name: string): string {
   return name
     .toLowerCase()
     .replaceAll(/[^a-z0-9-]/g, "-")

@@ -1,6 +1,6 @@
 /** Flags of etcd that are not in the table of settings. */
 
-/** The flags that follow from other keys of the definition, in the spelling of {@link comparable}. */
+/** The flags that follow from other keys of the definition, in the spelling of {@link normalizeKey}. */
 const DERIVED_FLAGS = [
   /^(name|datadir|featuregates)$/,
   /^(listen|advertise|initialadvertise)(client|peer|metrics)urls$/,
@@ -18,13 +18,17 @@ export const UNSUPPORTED_FLAG = {
   remedy: "remove it; examples/cluster-full.yaml lists all settings",
 };
 
-/** @param key in any spelling: `dataDir`, `data-dir`, `--data-dir` or `ETCD_DATA_DIR` */
+/**
+ * Whether cdktf-etcd sets this etcd flag itself, from other keys of the definition.
+ *
+ * @param key in any spelling: `dataDir`, `data-dir`, `--data-dir` or `ETCD_DATA_DIR`
+ */
 export function isDerivedFlag(key: string): boolean {
-  return DERIVED_FLAGS.some((pattern) => pattern.test(comparable(key)));
+  return DERIVED_FLAGS.some((pattern) => pattern.test(normalizeKey(key)));
 }
 
-/** The same text for all spellings of a setting, including its flag and its environment variable. */
-export function comparable(key: string): string {
+/** Returns the same text for all spellings of a setting, including its flag and its environment variable. */
+export function normalizeKey(key: string): string {
   return key
     .toLowerCase()
     .replaceAll(/[-_]/g, "")

@@ -6,14 +6,14 @@ import { MEMBER_CERTIFICATES, memberTlsFiles, pkiLayout, type TlsFile } from "..
 import { pkiAdvice } from "../../pki/advice";
 import { validatePki } from "../../pki/validate";
 import { projectFolder } from "../cli-command";
-import { addLocal, hclString, literal, named, namedList } from "../hcl-string";
-import { isKept, isPlanned, NOT_FOUND, plannedFiles, tlsObjectId } from "../resources/bucket-objects";
+import { addLocal, hclString, escapeTemplate, addExpressionLocal, addListLocal } from "../hcl-string";
+import { lacksLocalKey, isPlanned, NOT_FOUND, plannedFiles, tlsObjectId } from "../resources/bucket-objects";
 
 interface CheckedMembers {
-  /** By name, each the scope of its objects in the bucket. */
+  /** The members' constructs, by name. Each contains the member's S3 objects. */
   readonly members: ReadonlyMap<string, Construct>;
-  /** Terraform expression for the {@link casDigest} of each deployed instance. */
-  readonly deployedCas: string;
+  /** Terraform expression for the {@link caDigest} of each deployed instance. */
+  readonly deployedCaDigests: string;
 }
 
 const NO_DIGEST = '"none"';
@@ -25,7 +25,7 @@ function digestOf(scope: Construct, ...files: readonly string[]): string {
 }
 
 /** Returns a Terraform expression that identifies the project's CA files, which etcd only reads when it starts. */
-export function casDigest(scope: Construct, cluster: AwsCluster): string {
+export function caDigest(scope: Construct, cluster: AwsCluster): string {
   const { clientCa, peerCa } = pkiLayout(cluster);
   return cluster.tls?.pkiFolder === undefined
     ? NO_DIGEST
@@ -42,53 +42,59 @@ export function casDigest(scope: Construct, cluster: AwsCluster): string {
 export function addCertificateCheck(
   scope: Construct,
   cluster: AwsCluster,
-  { members, deployedCas }: CheckedMembers,
+  { members, deployedCaDigests }: CheckedMembers,
 ): void {
   const { name, tls } = cluster;
   const [first] = members.values();
   if (first === undefined || tls?.pkiFolder === undefined) return;
 
-  /** Fails the plan if any of the Terraform expressions returns a string that is not empty. */
-  const expectNone = (
+  /**
+   * Returns a precondition that fails the plan if any of the Terraform expressions returns a string that is not empty.
+   */
+  const addCheck = (
     id: string,
     expressions: readonly string[],
     message: (found: string) => string,
   ): Precondition[] => {
     if (expressions.length === 0) return [];
-    const found = named(scope, id, `distinct(compact(${namedList(scope, `${id}_per_file`, expressions)}))`);
+    const found = addExpressionLocal(
+      scope,
+      id,
+      `distinct(compact(${addListLocal(scope, `${id}_per_file`, expressions)}))`,
+    );
     const paragraphs = addLocal(scope, `${id}_message`, message(`\${join("\\n", ${found})}`).split("\n\n"));
     return [{ condition: `\${length(${found}) == 0}`, errorMessage: `\${join("\\n\\n", ${paragraphs})}` }];
   };
 
-  const { missing, missingKeys } = findings(scope, cluster, members);
-  const otherCas = [mismatchedCaFiles(scope, cluster, deployedCas)];
+  const { missing, missingKeys } = addFileChecks(scope, cluster, members);
+  const mismatchedCaFiles = [addCaComparison(scope, cluster, deployedCaDigests)];
   // A real run would have fixed these issues.
   const issues = plannedFiles(scope).length > 0 ? [] : validatePki(cluster);
   const unusable = issues.filter(({ kind }) => kind !== "missing");
 
   const restore = `copy ${tls.pkiFolder} from the machine that deployed ${name}, or from a backup`;
   const precondition = [
-    ...expectNone(
+    ...addCheck(
       "missing_certificates",
       missing,
       (files) =>
         `Certificates of ${name} not found:\n${files}\n\nTo create them, ${pkiAdvice(cluster).init}. If ${name} is already deployed, ${restore}.`,
     ),
-    ...expectNone(
+    ...addCheck(
       "mismatched_ca_files",
-      otherCas,
+      mismatchedCaFiles,
       (files) =>
         `${name} was deployed with a different CA than the one in this project:\n${files}\n\nMembers do not trust certificates of another CA. To get the right one, ${restore}. If it is lost, or to replace the CA, see docs/certificates.md of cdktf-etcd.`,
     ),
-    ...expectNone(
+    ...addCheck(
       "missing_private_keys",
       missingKeys,
       (files) =>
         `This deploy has to upload private keys that cdktf synth did not find:\n${files}\n\nTo get them, ${restore}. Then run cdktf synth again.`,
     ),
-    ...expectNone(
+    ...addCheck(
       "unusable_certificates",
-      unusable.map(({ message, remedy }) => hclString(literal(`  ${message}\n    ${remedy}`))),
+      unusable.map(({ message, remedy }) => hclString(escapeTemplate(`  ${message}\n    ${remedy}`))),
       (texts) =>
         `${name} cannot run with these certificates:\n${texts}\n\nFix them, then run cdktf synth again.`,
     ),
@@ -99,20 +105,28 @@ export function addCertificateCheck(
   objectOf(first, "data_volume").lifecycle = { precondition };
 }
 
-/** Terraform expression that names the CA files if a deployed member has different ones, and is empty otherwise. */
-function mismatchedCaFiles(scope: Construct, cluster: AwsCluster, deployedCas: string): string {
+/**
+ * Adds locals that compare the project's CAs with those of the deployed members.
+ *
+ * @returns a Terraform expression that names the CA files if they differ, and is empty otherwise
+ */
+function addCaComparison(scope: Construct, cluster: AwsCluster, deployedCaDigests: string): string {
   const { clientCa, peerCa, previousCasFile } = pkiLayout(cluster);
   // Each step of a rotation only works with members that have the step before it.
-  const present = named(scope, "ca_digest_in_project", casDigest(scope, cluster));
-  const previous = named(scope, "ca_digest_before_rotation", digestOf(scope, previousCasFile));
+  const present = addExpressionLocal(scope, "ca_digest_in_project", caDigest(scope, cluster));
+  const previous = addExpressionLocal(scope, "ca_digest_before_rotation", digestOf(scope, previousCasFile));
 
-  const difference = `setsubtract(${deployedCas}, [${present}, ${previous}])`;
-  const unknown = named(scope, "ca_digests_only_on_instances", difference);
+  const difference = `setsubtract(${deployedCaDigests}, [${present}, ${previous}])`;
+  const unknown = addExpressionLocal(scope, "ca_digests_only_on_instances", difference);
   return `${present} == ${NO_DIGEST} || length(${unknown}) == 0 ? "" : "  ${clientCa.certFile}\\n  ${peerCa.certFile}"`;
 }
 
-/** Terraform expressions that return the name of a file if it has a problem, and an empty string otherwise. */
-function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<string, Construct>) {
+/**
+ * Adds locals that look for missing certificates, and for missing private keys that the deploy has to upload.
+ *
+ * @returns Terraform expressions, each with the name of a file if it is missing, and an empty string otherwise
+ */
+function addFileChecks(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<string, Construct>) {
   const path = (file: string): string => hclString(`${projectFolder(scope)}/${file}`);
   const fileIf = (condition: string, file: string): string => `${condition} ? "  ${file}" : ""`;
 
@@ -129,17 +143,27 @@ function findings(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<st
       `try(filesha256(${path(files[name])}), ${plannedHash(name)}) != ${plannedHash(name)}`;
 
     for (const { purpose, plane } of MEMBER_CERTIFICATES) {
-      const [ca, certificate, key] = [`${plane}-ca.crt`, `${purpose}.crt`, `${purpose}.key`] as const;
+      const ca = `${plane}-ca.crt` as const;
+      const certificate = `${purpose}.crt` as const;
+      const key = `${purpose}.key` as const;
       if (isPlanned(scope, files[certificate])) continue;
 
       const hasCertificate = `fileexists(${path(files[certificate])})`;
       missing.push(fileIf(`!fileexists(${path(files[ca])})`, files[ca]));
       missing.push(fileIf(`!${hasCertificate}`, files[certificate]));
 
-      if (!isKept(scope, key, files)) continue;
-      const isChanged = named(member, `${tlsObjectId(certificate)}_changed`, isDifferent(certificate));
+      if (!lacksLocalKey(scope, key, files)) continue;
+      const isChanged = addExpressionLocal(
+        member,
+        `${tlsObjectId(certificate)}_changed`,
+        isDifferent(certificate),
+      );
       const isNotUploaded = `${plannedHash(key)} == "${NOT_FOUND}"`;
-      const isNeeded = named(member, `${tlsObjectId(key)}_needed`, `${isNotUploaded} || ${isChanged}`);
+      const isNeeded = addExpressionLocal(
+        member,
+        `${tlsObjectId(key)}_needed`,
+        `${isNotUploaded} || ${isChanged}`,
+      );
       missingKeys.push(fileIf(`${hasCertificate} && ${isNeeded}`, files[key]));
     }
   }

@@ -7,7 +7,7 @@ import type { AwsCluster } from "../../cluster/cluster";
 import { addLocal } from "../hcl-string";
 import { CAS_TAG, MEMBER_TAG, REPLACES_TAG, tagsFor } from "../tags";
 
-/** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/Using_Tags.html#tag-restrictions */
+/** EC2's tag limit. https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/Using_Tags.html#tag-restrictions */
 const MAX_TAGS_PER_RESOURCE = 50;
 
 /**
@@ -15,7 +15,7 @@ const MAX_TAGS_PER_RESOURCE = 50;
  * fail at the first role, when many other resources exist.
  * @see https://docs.aws.amazon.com/IAM/latest/UserGuide/id_tags.html
  */
-export function checkDefaultTags(scope: Construct, id: string, cluster: AwsCluster): void {
+export function addDefaultTagsCheck(scope: Construct, id: string, cluster: AwsCluster): void {
   const ownKeys = [...Object.keys(tagsFor(cluster, "")), MEMBER_TAG, CAS_TAG, REPLACES_TAG];
   const all = `setunion(keys(self.tags), ${addLocal(scope, "own_tag_keys", ownKeys)})`;
   const sameKeys = `flatten([for same in {for key in ${all} : lower(key) => key...} : same if length(same) > 1])`;

@@ -1,3 +1,23 @@
+/**
+ * Fails plans that would harm the deployed members. Synthesis does not know what is deployed, so this file only writes
+ * conditions, which Terraform evaluates during each plan.
+ *
+ * Data sources find the cluster's instances by their tags. Conditions compare their attributes and user data with the
+ * definition, whose values are in locals or in the conditions themselves. For example, without its error message:
+ *
+ *     data "aws_instance" "deployed_instance" {
+ *       for_each    = toset(data.aws_instances.deployed_instances.ids)
+ *       instance_id = each.value
+ *       lifecycle {
+ *         postcondition {
+ *           condition = (contains(local.deployed_names_in_definition, self.tags["etcd-member"])
+ *             || !self.disable_api_termination)
+ *         }
+ *       }
+ *     }
+ *
+ * Conditions cannot see the plan's actions, so a tag reveals replacements: see {@link DeployedMembers.instanceIdOf}.
+ */
 import { DataAwsInstance } from "@cdktf/provider-aws/lib/data-aws-instance";
 import { DataAwsInstances } from "@cdktf/provider-aws/lib/data-aws-instances";
 import { DataAwsNetworkInterfaces } from "@cdktf/provider-aws/lib/data-aws-network-interfaces";
@@ -15,15 +35,15 @@ import {
 } from "../../cluster/etcd-release";
 import { memberAddresses } from "../../cluster/members";
 import { MACHINE } from "../../rendering/machine-layout";
-import { USER_DATA_PATTERNS } from "../../rendering/user-data";
+import { USER_DATA_PATTERNS } from "../../rendering/member-files";
 import { REMOVES_MEMBERS_VARIABLE } from "../../terraform/deploy-variables";
 import { tagsOf } from "../aspect-tags";
 import { rollCommand } from "../etcd-stack";
-import { addLocal, named, namedList } from "../hcl-string";
+import { addLocal, addExpressionLocal, addListLocal } from "../hcl-string";
 import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "../tags";
 import { TerraformData } from "../terraform-data";
 
-/** All states except `shutting-down` and `terminated`, which replaced instances have. */
+/** All instance states except `shutting-down` and `terminated`, which replaced instances have. */
 const EXISTING = ["pending", "running", "stopping", "stopped"];
 
 /**
@@ -36,7 +56,7 @@ export class DeployedMembers extends Construct {
   /** Terraform address of the instances, a map. */
   private readonly instances: string;
   private readonly names: string;
-  /** Command without the ID of the instance. */
+  /** AWS CLI command that turns termination protection off. The instance's ID must be appended. */
   private readonly disableProtection: string;
   /** Template with the advice for a member that is no longer in the definition. */
   private readonly keepOrRemove: string;
@@ -70,10 +90,10 @@ export class DeployedMembers extends Construct {
       fetchUserData: true,
       lifecycle: {
         postcondition: [
-          ...this.isDefinedOrRemoved(),
-          this.keepsZone(),
-          this.keepsTls(),
-          this.keepsVolumeSize(),
+          ...this.removalConditions(),
+          this.addZoneCheck(),
+          this.tlsCondition(),
+          this.volumeSizeCondition(),
         ],
       },
     });
@@ -82,7 +102,7 @@ export class DeployedMembers extends Construct {
     // Conditions need a block. This one sends no request, and does not depend on resources whose plan may fail.
     new DataAwsPartition(this, "members", {
       lifecycle: {
-        precondition: [this.keepsAddresses(), this.keepsMembersWithoutInstance(), this.canChangeRelease()],
+        precondition: [this.addAddressCheck(), this.addTerminatedMemberCheck(), this.addReleaseCheck()],
       },
     });
 
@@ -94,10 +114,11 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * If the value of one tag is unknown, a plan shows all tags as unknown, and postpones the checks that use
-   * {@link REPLACES_TAG} until the deploy. Conditions cannot detect this, but an unknown `count` fails the plan.
+   * Fails the plan of a deployed cluster if a tag of an instance is unknown until the deploy. If the value of one tag
+   * is unknown, a plan shows all tags as unknown, and postpones the checks that use {@link REPLACES_TAG} until the
+   * deploy. Conditions cannot detect this, but an unknown `count` fails the plan.
    */
-  requireKnownTags(instances: readonly Instance[]): void {
+  addKnownTagsCheck(instances: readonly Instance[]): void {
     // The tags of a cluster.yaml are plain text.
     if (this.cluster.stackOption === undefined) return;
 
@@ -110,11 +131,13 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Terraform ignores `prevent_destroy` once a resource is gone from the configuration, so a shorter list of members
-   * would delete running members with their data. `roll` confirms that a member has left by detaching its volume.
+   * Returns the conditions that an instance's member is still in the definition, or that the instance is ready to be
+   * deleted. Terraform ignores `prevent_destroy` once a resource is gone from the configuration, so a shorter list of
+   * members would delete running members with their data. `roll` confirms that a member has left by detaching its
+   * volume.
    * @see https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
    */
-  private isDefinedOrRemoved(): Postcondition[] {
+  private removalConditions(): Postcondition[] {
     const volumes = `\${join(" ", self.ebs_block_device[*].volume_id)}`;
     const isDefined = `contains(${this.names}, self.tags["${MEMBER_TAG}"])`;
     const subject = `Member \${self.tags["${MEMBER_TAG}"]} is no longer in the definition, but its instance \${self.id}`;
@@ -130,9 +153,12 @@ export class DeployedMembers extends Construct {
     ];
   }
 
-  /** A member whose instance was terminated still has a vote. Its network interface shows that it exists. */
-  private keepsMembersWithoutInstance(): Precondition {
-    const find = (id: string, name: string, values: string[]): string => {
+  /**
+   * Returns the condition that no member without an instance was dropped from the definition, and adds its lookups.
+   * Such a member still has a vote. Its network interface shows that it exists.
+   */
+  private addTerminatedMemberCheck(): Precondition {
+    const addLookup = (id: string, name: string, values: string[]): string => {
       const filter = [
         { name: `tag:${CLUSTER_TAG}`, values: [this.cluster.name] },
         { name, values },
@@ -140,12 +166,16 @@ export class DeployedMembers extends Construct {
       return `data.aws_network_interfaces.${new DataAwsNetworkInterfaces(this, id, { filter }).friendlyUniqueId}.ids`;
     };
 
-    const all = find("interfaces", "tag-key", [MEMBER_TAG]);
+    const all = addLookup("interfaces", "tag-key", [MEMBER_TAG]);
     const names = this.cluster.members.map(({ name }) => name);
-    const defined = find("defined_interfaces", `tag:${MEMBER_TAG}`, names);
-    const interfaces = named(this, "count_of_interfaces_to_delete", `length(${all}) - length(${defined})`);
+    const defined = addLookup("defined_interfaces", `tag:${MEMBER_TAG}`, names);
+    const interfaces = addExpressionLocal(
+      this,
+      "count_of_interfaces_to_delete",
+      `length(${all}) - length(${defined})`,
+    );
 
-    const instances = named(
+    const instances = addExpressionLocal(
       this,
       "instances_to_delete",
       `[for instance in ${this.instances} : instance.id if !contains(${this.names}, instance.tags["${MEMBER_TAG}"])]`,
@@ -157,10 +187,10 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Default addresses depend on the position in the list. A member cannot move to another address, and a new one cannot
-   * have that of a member that still exists.
+   * Returns the condition that members keep their addresses and new members get unused ones, and adds its locals.
+   * Default addresses depend on the position in the list, so an edit of the list can change them.
    */
-  private keepsAddresses(): Precondition {
+  private addAddressCheck(): Precondition {
     const { cluster } = this;
     const used = addLocal(
       this,
@@ -174,18 +204,18 @@ export class DeployedMembers extends Construct {
       ({ name, address, subnet }) =>
         `lookup(${used}, "${name}", contains(values(${used}), "${address}") ? "A FREE ADDRESS IN ${memberAddresses(cluster, subnet).range}" : "${address}")`,
     );
-    const addresses = namedList(this, "addresses_to_keep", possible);
+    const addresses = addListLocal(this, "addresses_to_keep", possible);
 
     const format = `formatlist("    - { name: %s, address: %s }", ${this.names}, ${addresses})`;
-    const lines = named(this, "address_advice", format);
+    const lines = addExpressionLocal(this, "address_advice", format);
     return {
       condition: `\${join(",", ${addresses}) == join(",", ${defined})}`,
       errorMessage: `Members cannot change their addresses, and a new or renamed member needs an unused one. If you changed the network, undo that. Otherwise, set the addresses in the definition:\n\n  members:\n\${join("\\n", ${lines})}`,
     };
   }
 
-  /** A data volume cannot move to another availability zone. */
-  private keepsZone(): Postcondition {
+  /** Returns the condition that a member stays in its zone, and adds its local. A data volume cannot change zones. */
+  private addZoneCheck(): Postcondition {
     const byAddress = this.cluster.members.map(({ address, subnet }) => [address, subnet.availabilityZone]);
     const zones = addLocal(this, "zones_in_definition", Object.fromEntries(byAddress));
     return {
@@ -194,8 +224,8 @@ export class DeployedMembers extends Construct {
     };
   }
 
-  /** A member that is replaced with or without TLS, unlike the others, could not connect to them. */
-  private keepsTls(): Postcondition {
+  /** Returns the condition that TLS is not turned on or off. A replaced member could not connect to the others. */
+  private tlsCondition(): Postcondition {
     const { tls, name } = this.cluster;
     const scheme = tls === undefined ? "http" : "https";
     const before = tls === undefined ? "with TLS" : "without TLS";
@@ -208,8 +238,8 @@ export class DeployedMembers extends Construct {
     };
   }
 
-  /** EBS volumes can only grow. Otherwise, the deploy would fail in the middle. */
-  private keepsVolumeSize(): Postcondition {
+  /** Returns the condition that a data volume does not shrink. EBS would reject that in the middle of the deploy. */
+  private volumeSizeCondition(): Postcondition {
     const { sizeGiB } = this.cluster.aws.dataVolume;
     const size = `max(0, [for device in self.ebs_block_device : device.volume_size if device.device_name == "${MACHINE.deviceName}"]...)`;
     return {
@@ -218,8 +248,8 @@ export class DeployedMembers extends Construct {
     };
   }
 
-  /** Fails a plan that changes the etcd release in a way that etcd does not support. */
-  private canChangeRelease(): Precondition {
+  /** Returns the condition that etcd supports the change from the deployed releases, and adds its locals. */
+  private addReleaseCheck(): Precondition {
     // User data contains the name of the tarball that was installed when the instance was created.
     const releases = addLocal(
       this,
@@ -231,7 +261,8 @@ export class DeployedMembers extends Construct {
     // Terraform knows the members' releases, this program does not: it checks one release of each kind.
     const kinds = RELEASE_LINES.flatMap((line) => {
       const { leaveFrom } = LINE_SUPPORT[line];
-      const [release, isOfLine] = [`${line}.0`, `startswith(release, "${line}.")`];
+      const release = `${line}.0`;
+      const isOfLine = `startswith(release, "${line}.")`;
       if (leaveFrom === undefined) return [{ release, condition: isOfLine }];
       const first = parseReleaseOrLine(leaveFrom).patch;
       return [
@@ -251,20 +282,22 @@ export class DeployedMembers extends Construct {
       ({ release, condition }) =>
         `[for release in ${releases} : replace(${messages}["${release}"], "RELEASE", release) if ${condition}]`,
     );
-    const problems = namedList(this, "upgrade_errors", byKind);
+    const problems = addListLocal(this, "upgrade_errors", byKind);
     // The oldest release is relevant, because the cluster version is that of the oldest member.
-    const problem = named(this, "first_upgrade_error", `concat(flatten(${problems}), [""])[0]`);
+    const problem = addExpressionLocal(this, "first_upgrade_error", `concat(flatten(${problems}), [""])[0]`);
     return { condition: `\${${problem} == ""}`, errorMessage: `\${${problem}}` };
   }
 
-  /** Returns a Terraform expression for the keys of the release tarballs that the members install when they start. */
+  /**
+   * Returns a Terraform expression for the S3 keys of the release tarballs that the members install when they start.
+   */
   tarballKeys(): string {
     const key = `regex("${USER_DATA_PATTERNS.tarballKey}", base64decode(instance.user_data_base64))`;
     return `flatten([for instance in ${this.instances} : try(${key}, [])])`;
   }
 
   /** Returns a Terraform expression for the digests of the CAs that the members trust. */
-  casDigests(): string {
+  caDigests(): string {
     return `compact([for instance in ${this.instances} : lookup(instance.tags, "${CAS_TAG}", "")])`;
   }
 
@@ -279,10 +312,11 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Fails a plan that creates a network interface for a member that has an instance. If the construct's path changes,
-   * all resources get new addresses, and Terraform deletes the old ones in spite of `prevent_destroy`.
+   * Returns a condition that fails if the plan creates a network interface for a member that has an instance. If the
+   * construct's path changes, all resources get new addresses, and Terraform deletes the old ones in spite of
+   * `prevent_destroy`.
    */
-  keepsInterface({ name }: Member): Postcondition {
+  interfaceCondition({ name }: Member): Postcondition {
     return {
       condition: `\${!contains([for instance in ${this.instances} : instance.id], lookup(self.tags, "${REPLACES_TAG}", ""))}`,
       errorMessage: `Member ${name} already has an instance, but this deploy would create the member again, and could delete its data. Undo the change of its network, or of the ID or scope of the EtcdCluster. If the cluster was deployed with a different Terraform state, use that state: see docs/aws.md#the-state of cdktf-etcd.`,
@@ -290,13 +324,13 @@ export class DeployedMembers extends Construct {
   }
 
   /** Fails a plan that stops several members at once, because of `-replace` or a change of their network or disks. */
-  preventParallelReplacements(instances: readonly Instance[]): void {
+  addParallelReplacementCheck(instances: readonly Instance[]): void {
     const tags = instances.map(
       ({ friendlyUniqueId }) => `lookup(aws_instance.${friendlyUniqueId}.tags, "${REPLACES_TAG}", "")`,
     );
-    const ids = namedList(this, "instances_to_replace", tags);
+    const ids = addListLocal(this, "instances_to_replace", tags);
     // Instances without a data volume are left from an interrupted deploy.
-    const names = named(
+    const names = addExpressionLocal(
       this,
       "members_to_replace",
       `sort([for instance in ${this.instances} : instance.tags["${MEMBER_TAG}"] if instance.instance_state == "running" && length(instance.ebs_block_device) > 0 && contains(${ids}, instance.id)])`,
@@ -317,8 +351,8 @@ export class DeployedMembers extends Construct {
    * volume first. AWS provider 5 turns termination protection off by itself, 6.8 and later do not.
    * @see https://github.com/hashicorp/terraform-provider-aws/pull/43722
    */
-  preventReplacementIfProtected(instance: Instance, { name }: Member): void {
-    const ids = named(
+  addTerminationProtectionCheck(instance: Instance, { name }: Member): void {
+    const ids = addExpressionLocal(
       instance,
       "ids_with_termination_protection",
       `[for instance in ${this.instances} : instance.id if instance.disable_api_termination && instance.tags["${MEMBER_TAG}"] == "${name}"]`,

@@ -12,11 +12,12 @@ import { TerraformData } from "../terraform-data";
  *
  * @param uploads objects in the bucket. The record is created after them, so that a wrong key can still be corrected.
  */
-export function fixedSettings(
+export function addFixedSettings(
   scope: Construct,
   { name, aws }: AwsCluster,
   uploads: readonly ITerraformDependable[],
 ): ITerraformDependable {
+  // A new row guards only new clusters: existing records never get its key, so they accept any value.
   const settings: readonly [key: string, value: string | undefined, reason: string][] = [
     ["name", name, "all resources are found by this name"],
     ["aws.region", aws.region, "Terraform would lose track of the members"],
@@ -34,7 +35,7 @@ export function fixedSettings(
     'To use the new value, deploy a second cluster with a different name and its own state, and restore a backup there: see "Move to a new cluster" in docs/changes.md of cdktf-etcd.',
   );
   const postcondition = settings.flatMap(([key, value, reason]): Postcondition[] => {
-    const deployed = `self.input["${key}"]`;
+    const deployed = `lookup(self.input, "${key}", ${hclString(value ?? "")})`;
     const expect = (condition: string, undo = `set ${key}: \${${deployed}}`): Postcondition => ({
       condition: `\${${condition}}`,
       errorMessage: `${key} cannot be changed in a deployed cluster: ${reason}. To keep the cluster, undo the change:\n\n  ${undo}\n\n\${${advice}}`,
@@ -49,6 +50,7 @@ export function fixedSettings(
   });
 
   const record = new TerraformData(scope, "fixed_settings", {
+    // Never replace or rename the record: a new one would accept the changed values.
     triggersReplace: {},
     dependsOn: [...uploads],
     lifecycle: { ignoreChanges: ["input"], postcondition },

@@ -3,7 +3,7 @@ import type { Construct } from "constructs";
 import type { AwsCluster } from "../../cluster/cluster";
 import { NOT_RUNNING } from "../../terraform/json-output";
 import { rollCommand } from "../etcd-stack";
-import { addLocal, named } from "../hcl-string";
+import { addLocal, addExpressionLocal } from "../hcl-string";
 import type { MemberInstance } from "../resources/member-instance";
 import type { DeployedMembers } from "./deployed-members";
 
@@ -44,7 +44,7 @@ export class InstanceChecks extends TerraformElement {
     const byMember = addLocal(this, "pending_changes", Object.fromEntries(changes));
     const grouped = `{for name, text in ${byMember} : text => name... if text != ""}`;
     const line = `format("Outdated: %s (%s)", join(", ", names), text)`;
-    const outdated = named(this, "outdated", `[for text, names in ${grouped} : ${line}]`);
+    const outdated = addExpressionLocal(this, "outdated", `[for text, names in ${grouped} : ${line}]`);
     const upToDate = {
       condition: `\${length(${outdated}) == 0}`,
       error_message: `\${join("\\n", ${outdated})}\n  To replace them one at a time, run after this deploy: ${rollCommand(this)}`,

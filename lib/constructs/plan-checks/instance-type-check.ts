@@ -7,10 +7,10 @@ import { effectiveSettings } from "../../cluster/settings";
 import { formatSize } from "../../cluster/units";
 
 /**
- * Fails the plan if a member cannot run on the instance type. Instances depend on it, so that plans with `-target`
- * include it.
+ * Fails the plan if a member cannot run on the instance type. Instances depend on this check, so that plans with
+ * `-target` include it.
  */
-export function instanceTypeCheck(scope: Construct, { aws, etcd }: AwsCluster): ITerraformDependable {
+export function addInstanceTypeCheck(scope: Construct, { aws, etcd }: AwsCluster): ITerraformDependable {
   const { instanceType, architecture } = aws;
   const { quotaBackendBytes: quota = 0 } = effectiveSettings(etcd.settings, etcd.release);
 

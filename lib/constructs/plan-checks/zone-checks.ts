@@ -9,9 +9,9 @@ import type { AwsCluster, AwsSubnet } from "../../cluster/cluster";
  * types. With these checks, the plan fails instead of the deploy.
  */
 export class ZoneChecks extends Construct {
-  /** Names of the account's zones, without Local Zones and Wavelength Zones. */
+  /** Terraform expression for the names of the account's zones, without Local Zones and Wavelength Zones. */
   private readonly zones: string;
-  /** Names of the zones in which EC2 offers the instance type. */
+  /** Terraform expression for the names of the zones in which EC2 offers the instance type. */
   private readonly offering: string;
 
   constructor(
@@ -44,16 +44,16 @@ export class ZoneChecks extends Construct {
     this.offering = `data.aws_ec2_instance_type_offerings.${offerings.friendlyUniqueId}.locations`;
   }
 
-  /** For a new subnet: its zone exists. */
-  zoneExists(): Postcondition {
+  /** Returns the postcondition that the zone of a new subnet exists. */
+  zoneCondition(): Postcondition {
     return {
       condition: `\${contains(${this.zones}, self.availability_zone)}`,
       errorMessage: `This account has no availability zone \${self.availability_zone}. Set aws.network.subnets, with a cidr and an availabilityZone for each subnet. The zones are \${join(", ", ${this.zones})}.`,
     };
   }
 
-  /** For a subnet with members: its zone has their instance type. */
-  instanceTypeIsOffered({ cidr }: AwsSubnet): Postcondition[] {
+  /** Returns the postcondition that a subnet's zone offers the instance type, or none if the subnet has no members. */
+  instanceTypeConditions({ cidr }: AwsSubnet): Postcondition[] {
     const { aws, members } = this.cluster;
     if (!members.some(({ subnet }) => subnet.cidr === cidr)) return [];
     return [

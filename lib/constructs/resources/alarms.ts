@@ -12,21 +12,24 @@ import { memberTags, tagsFor } from "../tags";
 import type { Storage } from "./bucket";
 import type { MemberInstance } from "./member-instance";
 
-/** A normal reboot takes less time. */
+/** How long status checks must fail before the alarm notifies. A normal reboot takes less time. */
 const NOTIFY_AFTER_MINUTES = 3;
 
 /**
- * AWS recommends three minutes, so that a reboot does not race with the recovery from a failed host. Two more leave
- * time for a slow boot.
+ * How long the instance's status check must fail before a reboot. AWS recommends three minutes, so that a reboot does
+ * not race with the recovery from a failed host. Two more leave time for a slow boot.
  * @see https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/UsingAlarmActions.html#AddingRebootActions
  */
 const REBOOT_AFTER_MINUTES = 5;
 
 const MAX_BACKUP_AGE_SECONDS = 2 * 3600;
-/** Short, because a failed download in the same period hides a successful upload. */
+/** Period of the backup alarm. It is short, because a failed download in the same period hides a successful upload. */
 const BACKUP_PERIOD_SECONDS = 300;
 
-/** It has a placeholder, because a different path to the definition must not change the alarms. */
+/**
+ * Returns the `verify` command for alarm descriptions. It has a placeholder for the path, because a different path to
+ * the definition must not change the alarms.
+ */
 const verifyCommand = ({ stackOption }: AwsCluster): string =>
   commandFor("verify", { ...IN_ANY_SHELL, cluster: undefined, lacksDefinition: true, stack: stackOption });
 
@@ -89,17 +92,18 @@ export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsPr
   new CloudwatchMetricAlarm(scope, "backup_alarm", {
     alarmName: `${prefix}backup`,
     alarmDescription: `No hourly backup was uploaded for two hours. Run: ${verifyCommand(cluster)}`,
-    ...noUploads(scope, props.storage),
+    ...addUploadMetrics(scope, props.storage),
     ...notify,
     tags: tagsFor(cluster, `${cluster.name}-backup`),
   });
 }
 
 /**
- * An hourly backup is a single PUT request. `PutRequests` includes failed ones, so the errors are subtracted.
+ * Adds S3 request metrics for hourly backups, and returns the settings of an alarm that fires when uploads stop. An
+ * hourly backup is a single PUT request. `PutRequests` includes failed ones, so the errors are subtracted.
  * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/metrics-dimensions.html#s3-request-cloudwatch-metrics
  */
-function noUploads(scope: Construct, { bucketName }: Storage) {
+function addUploadMetrics(scope: Construct, { bucketName }: Storage) {
   const filter = new S3BucketMetric(scope, "backup_metrics", {
     bucket: bucketName,
     name: "hourly-backup",

@@ -17,11 +17,11 @@ import { MEMBER_TLS_FILES, memberTlsFiles, type TlsFile } from "../../cluster/pk
 import { programs } from "../../rendering/programs";
 import { cliCommand, projectFolder } from "../cli-command";
 import { afterSynthesis } from "../etcd-stack";
-import { addLocal, hclString, named } from "../hcl-string";
+import { addLocal, hclString, addExpressionLocal } from "../hcl-string";
 import { TerraformData } from "../terraform-data";
-import { bucketObject, type Storage } from "./bucket";
+import { addBucketObject, type Storage } from "./bucket";
 
-/** Relative to the stack's folder. All clusters of a stack have the same programs. */
+/** Folder for the scripts and units to upload, relative to the stack's folder. All clusters of a stack share it. */
 const PROGRAM_ASSETS = "assets/programs";
 
 const CA_FILES: readonly TlsFile[] = ["client-ca.crt", "peer-ca.crt"];
@@ -44,14 +44,14 @@ export const plannedFiles = (scope: Construct): readonly string[] =>
 export const isPlanned = (scope: Construct, file: string): boolean =>
   plannedFiles(scope).includes(file.replace(/\.key$/, ".crt"));
 
-/** Objects that a member reads when it starts: its certificates and keys, and the ID of its data volume. */
-export function memberObjects(
+/** Adds the S3 objects that a member reads when it starts: its certificates and keys, and the ID of its data volume. */
+export function addMemberObjects(
   scope: Construct,
   cluster: AwsCluster,
   member: AwsMember,
   { storage, dataVolumeId }: { storage: Storage; dataVolumeId: string },
 ): S3Object[] {
-  const dataVolume = bucketObject(scope, "data_volume", storage, {
+  const dataVolume = addBucketObject(scope, "data_volume", storage, {
     key: dataVolumeKey(member),
     content: dataVolumeId,
   });
@@ -59,17 +59,17 @@ export function memberObjects(
   const files = memberTlsFiles(cluster, member.name);
   // Each has its own block, because `ignore_changes` applies to all instances of a block.
   const certificates = MEMBER_TLS_FILES.filter((name) => !CA_FILES.includes(name)).map((name) =>
-    tlsObject(scope, tlsObjectId(name), storage, {
+    addTlsObject(scope, tlsObjectId(name), storage, {
       key: `${memberPrefix(member)}${name}`,
       file: files[name],
-      isKept: isKept(scope, name, files),
+      lacksLocalKey: lacksLocalKey(scope, name, files),
     }),
   );
   return [...certificates, dataVolume];
 }
 
-/** Each member's copy of the CA certificates. */
-export function caObjects(scope: Construct, cluster: AwsCluster, storage: Storage): S3Object[] {
+/** Adds each member's copy of the CA certificates to the bucket. */
+export function addCaObjects(scope: Construct, cluster: AwsCluster, storage: Storage): S3Object[] {
   if (cluster.tls?.pkiFolder === undefined) return [];
   const files = cluster.members.flatMap((member) =>
     CA_FILES.map((name) => ({
@@ -78,7 +78,7 @@ export function caObjects(scope: Construct, cluster: AwsCluster, storage: Storag
     })),
   );
   const sources = files.map(({ key, file }) => [key, `${projectFolder(scope)}/${file}`]);
-  const objects = bucketObject(scope, "ca_certificates", storage, {
+  const objects = addBucketObject(scope, "ca_certificates", storage, {
     forEach: eachOf(addLocal(scope, "ca_certificate_files", Object.fromEntries(sources))),
     key: `\${each.key}`,
     source: `\${each.value}`,
@@ -90,32 +90,35 @@ export function caObjects(scope: Construct, cluster: AwsCluster, storage: Storag
 const eachOf = (expression: string): TerraformIterator =>
   TerraformIterator.fromMap(Token.asStringMap(`\${${expression}}`));
 
-/** Terraform reads the file, so that neither the synthesized JSON nor the state contains private keys. */
+/**
+ * Returns a Terraform template for a file's SHA-256, or {@link NOT_FOUND}. Terraform reads the file, so that neither
+ * the synthesized JSON nor the state contains private keys.
+ */
 const hashOf = (pathExpression: string): string => `\${try(filesha256(${pathExpression}), "${NOT_FOUND}")}`;
 
 interface TlsObject {
   readonly key: string;
   /** Path relative to the project's folder. */
   readonly file: string;
-  /** Whether Terraform ignores changes of the file. */
-  readonly isKept: boolean;
-  /** @default [] */
+  /** Whether the private key is missing on this machine. Terraform then ignores changes of the file. */
+  readonly lacksLocalKey: boolean;
+  /** Conditions that the uploaded object must meet. @default [] */
   readonly postcondition?: Postcondition[];
 }
 
-/** A certificate or key. */
-export function tlsObject(
+/** Adds a certificate or a private key to the bucket. */
+export function addTlsObject(
   scope: Construct,
   id: string,
   storage: Storage,
-  { key, file, isKept, postcondition }: TlsObject,
+  { key, file, lacksLocalKey, postcondition }: TlsObject,
 ): S3Object {
   const source = `${projectFolder(scope)}/${file}`;
   const lifecycle = {
-    ...(isKept ? { ignoreChanges: ["source_hash"] } : {}),
+    ...(lacksLocalKey ? { ignoreChanges: ["source_hash"] } : {}),
     ...(postcondition === undefined ? {} : { postcondition }),
   };
-  return bucketObject(scope, id, storage, {
+  return addBucketObject(scope, id, storage, {
     key,
     source,
     sourceHash: isPlanned(scope, file) ? NOT_ISSUED : hashOf(hclString(source)),
@@ -124,10 +127,14 @@ export function tlsObject(
 }
 
 /**
- * Whether Terraform ignores changes of the file. This applies to certificates whose key is not on this machine. If they
- * have to be replaced, the plan fails: see certificate-check.ts.
+ * Whether the private key that belongs to a TLS file is missing on this machine. Terraform then ignores changes of the
+ * certificate and the key. If they have to be replaced, the plan fails: see certificate-check.ts.
  */
-export function isKept(scope: Construct, name: TlsFile, files: Readonly<Record<TlsFile, string>>): boolean {
+export function lacksLocalKey(
+  scope: Construct,
+  name: TlsFile,
+  files: Readonly<Record<TlsFile, string>>,
+): boolean {
   const keyFile = files[name].replace(/\.crt$/, ".key");
   return !existsSync(keyFile) && !isPlanned(scope, keyFile);
 }
@@ -137,8 +144,8 @@ export function tlsObjectId(name: TlsFile): string {
   return name.replace(/\W/g, "_");
 }
 
-/** The programs that each member downloads when it starts. User data pins their checksums. */
-export function programObjects(scope: Construct, storage: Storage): S3Object {
+/** Adds the scripts and units that each member downloads when it starts. User data pins their checksums. */
+export function addProgramObjects(scope: Construct, storage: Storage): S3Object {
   // CDKTF's TerraformAsset only copies existing files, and has a hash in its path, which defeats a diff of two folders.
   afterSynthesis(TerraformStack.of(scope), (stackFolder) => {
     const folder = join(stackFolder, PROGRAM_ASSETS);
@@ -147,7 +154,7 @@ export function programObjects(scope: Construct, storage: Storage): S3Object {
   });
   const names = programs().map(({ name }) => name);
   const source = `${PROGRAM_ASSETS}/\${each.key}`;
-  return bucketObject(scope, "programs", storage, {
+  return addBucketObject(scope, "programs", storage, {
     // Not `fileset`: without the assets, the plan would delete the programs instead of failing.
     forEach: eachOf(`toset(${addLocal(scope, "program_names", names)})`),
     key: `${PROGRAM_PREFIX}\${each.key}`,
@@ -157,29 +164,29 @@ export function programObjects(scope: Construct, storage: Storage): S3Object {
 }
 
 /**
- * The release tarball in the bucket, which the deploy downloads and verifies, and those of members that run another
- * release: they stay until these members are replaced.
+ * Adds the etcd release tarball to the bucket. The deploy downloads and verifies it. Tarballs of other releases stay
+ * until the members that run them are replaced.
  *
  * @param options.deployedKeys Terraform expression for the keys of the tarballs that deployed members install
  */
-export function tarballObjects(
+export function addTarballObjects(
   scope: Construct,
   cluster: AwsCluster,
   { storage, deployedKeys }: { storage: Storage; deployedKeys: string },
 ): S3Object {
   const request = tarballRequest(cluster);
   const next = cluster.etcd.source === "bucket" ? [tarballKey(cluster)] : [];
-  const keys = named(scope, "tarball_keys", `concat(${JSON.stringify(next)}, ${deployedKeys})`);
+  const keys = addExpressionLocal(scope, "tarball_keys", `concat(${JSON.stringify(next)}, ${deployedKeys})`);
   const forEach = eachOf(`toset(${keys})`);
   const fetched = new TerraformData(scope, "tarball", {
     forEach,
     // The file is only on this machine, so it is downloaded again whenever the object is created.
     triggersReplace: { bucket: storage.bucketName },
     // It waits for all that the upload needs. After a failure in between, no other machine could finish the deploy.
-    dependsOn: [storage.isSafe],
+    dependsOn: [storage.policy],
     provisioners: [cliCommand(scope, ["aws", "fetch-tarball"], { [TARBALL_VARIABLE]: request })],
   });
-  return bucketObject(scope, "tarball_object", storage, {
+  return addBucketObject(scope, "tarball_object", storage, {
     forEach,
     key: `\${each.value}`,
     source: `${projectFolder(scope)}/${TARBALL_FOLDER}/\${basename(each.value)}`,

@@ -17,7 +17,7 @@ import type { Account } from "../account";
 import { keepUntagged } from "../aspect-tags";
 import { tagsFor } from "../tags";
 
-/** A rule that deletes replaced and deleted objects after a day. */
+/** Returns a lifecycle rule that deletes replaced and deleted objects after a day. */
 const rule = (id: string, prefix: string) => ({
   id,
   status: "Enabled",
@@ -25,7 +25,10 @@ const rule = (id: string, prefix: string) => ({
   noncurrentVersionExpiration: [{ noncurrentDays: 1 }],
 });
 
-/** @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html */
+/**
+ * Rules for when S3 deletes old backups, replaced keys and incomplete uploads.
+ * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html
+ */
 const LIFECYCLE_RULES = [
   ...Object.entries(KEY_FOLDERS).map(([name, prefix]) => rule(`replaced-keys-of-${name}`, prefix)),
   {
@@ -57,8 +60,8 @@ export class Storage extends Construct {
   readonly kmsKeyArn: string;
   /** Values of the condition `kms:ViaService` for S3. */
   readonly serviceNames: readonly string[];
-  /** Objects depend on this, so that they are uploaded only after the bucket is secured. */
-  readonly isSafe: ITerraformDependable;
+  /** The bucket policy. Objects depend on it, so that they are uploaded only after the bucket is secured. */
+  readonly policy: ITerraformDependable;
 
   constructor(scope: Construct, id: string, cluster: AwsCluster, account: Account) {
     super(scope, id);
@@ -68,7 +71,7 @@ export class Storage extends Construct {
     const suffixes = new Set([account.dnsSuffix, account.principalSuffix]);
     this.serviceNames = [...suffixes].map((suffix) => `s3.${region}.${suffix}`);
 
-    const key = new TerraformLocal(this, "key_arn", bucketKeyArn(this, cluster));
+    const key = new TerraformLocal(this, "key_arn", addBucketKey(this, cluster));
     const bucket = new S3Bucket(this, "bucket", {
       bucket: bucketName(cluster, account.id),
       forceDestroy: !preventDestroy,
@@ -127,15 +130,18 @@ export class Storage extends Construct {
       restrictPublicBuckets: true,
     });
 
-    this.isSafe = new S3BucketPolicy(this, "policy", {
+    this.policy = new S3BucketPolicy(this, "policy", {
       ...of,
-      policy: this.tlsOnly().json,
+      policy: this.addTlsOnlyPolicy().json,
       dependsOn: [versioning, encryption, ownership, publicAccess],
     });
   }
 
-  /** https://docs.aws.amazon.com/AmazonS3/latest/userguide/security-best-practices.html (encryption in transit) */
-  private tlsOnly(): DataAwsIamPolicyDocument {
+  /**
+   * Adds a policy document that denies requests without TLS.
+   * https://docs.aws.amazon.com/AmazonS3/latest/userguide/security-best-practices.html (encryption in transit)
+   */
+  private addTlsOnlyPolicy(): DataAwsIamPolicyDocument {
     return new DataAwsIamPolicyDocument(this, "tls_only", {
       statement: [
         {
@@ -151,11 +157,11 @@ export class Storage extends Construct {
   }
 }
 
-/** The maximum. Until then, a deleted key can be restored. */
+/** How long a deleted KMS key can be restored. This is the maximum that AWS allows. */
 const DELETION_WINDOW_DAYS = 30;
 
-/** ARN of the key in the definition, or of a new key for this bucket. */
-function bucketKeyArn(scope: Construct, cluster: AwsCluster): string {
+/** Adds a KMS key for the bucket, unless the definition names one. Returns the ARN of the key to use. */
+function addBucketKey(scope: Construct, cluster: AwsCluster): string {
   const { kmsKeyId } = cluster.aws.bucket;
   if (kmsKeyId !== undefined) return kmsKeyId;
   const name = `etcd-${cluster.name}`;
@@ -178,15 +184,15 @@ type Body =
   | {
       /** Path relative to the stack's folder. */
       readonly source: string;
-      /** If this changes, the file is uploaded again. @default - the file never changes */
+      /** Hash of the file. If it changes, the file is uploaded again. @default - the file never changes */
       readonly sourceHash?: string;
     }
   | { readonly content: string };
 
 type Options = Pick<S3ObjectConfig, "key" | "dependsOn" | "forEach" | "lifecycle">;
 
-/** An object in the cluster's bucket. For files, Terraform's state only contains the path and hash. */
-export function bucketObject(
+/** Adds an object to the cluster's bucket. For files, Terraform's state only contains the path and hash. */
+export function addBucketObject(
   scope: Construct,
   id: string,
   storage: Storage,
@@ -200,7 +206,7 @@ export function bucketObject(
     // Objects support only ten tags, so they get none: not from the definition, the provider or an aspect.
     // https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-tagging.html
     overrideProvider: { defaultTags: { tags: {} } },
-    dependsOn: [storage.isSafe, ...dependsOn],
+    dependsOn: [storage.policy, ...dependsOn],
   });
   keepUntagged(resource);
   return resource;

@@ -10,10 +10,10 @@ import { quote } from "../../common/messages";
 import { planPki } from "../../pki/plan";
 import { resolveTokens } from "../hcl-string";
 import type { Storage } from "./bucket";
-import { NOT_FOUND, tlsObject } from "./bucket-objects";
+import { NOT_FOUND, addTlsObject } from "./bucket-objects";
 import { decryptStatement } from "./member-role";
 
-/** A name, or a reference other than an ARN or a security group. */
+/** Matches the name of an IAM role, or a Terraform reference to anything but an ARN or a security group. */
 const ROLE_NAME = /^[\w+=,.@-]{1,64}$|\$\{(?!aws_security_group\.|.*\.arn\}$)/;
 
 /** S3 URLs of an application's PEM files, for `aws s3 cp`. */
@@ -22,15 +22,15 @@ export interface ClientFiles {
   readonly caUrl: string;
   /** The application's certificate: `s3://BUCKET/clients/NAME/client.crt`. */
   readonly certUrl: string;
-  /** Its private key: `s3://BUCKET/clients/NAME/client.key`. */
+  /** The application's private key: `s3://BUCKET/clients/NAME/client.key`. */
   readonly keyUrl: string;
 }
 
 /**
- * The certificate and key of an application in the cluster's bucket. Of all roles, only the application's can read
- * them.
+ * Adds an application's certificate and key to the cluster's bucket, and allows its role to read them. The roles of
+ * members and of other applications get no access.
  */
-export function clientCertificate(
+export function addClientCertificate(
   parent: Construct,
   cluster: AwsCluster,
   storage: Storage,
@@ -60,13 +60,13 @@ export function clientCertificate(
   const { certFile, keyFile } = layout.client(clientName);
   const prefix = clientPrefix(clientName);
 
-  const isKept = !existsSync(keyFile);
+  const lacksLocalKey = !existsSync(keyFile);
   const files = { "ca.crt": layout.clientCa.certFile, "client.crt": certFile, "client.key": keyFile };
   for (const [name, file] of Object.entries(files)) {
-    tlsObject(scope, name.replace(".", "_"), storage, {
+    addTlsObject(scope, name.replace(".", "_"), storage, {
       key: `${prefix}${name}`,
       file,
-      isKept,
+      lacksLocalKey,
       postcondition: [
         {
           condition: `\${self.source_hash != "${NOT_FOUND}"}`,

@@ -8,8 +8,8 @@ import type { Network } from "./network";
 import { NewNetwork } from "./new-network";
 import { HTTPS_PORT, tcpRule, type SecurityGroup } from "./security-group";
 
-/** Interface endpoints for AWS services in a new VPC. */
-export function interfaceEndpoints(
+/** Adds interface endpoints for AWS services to a new VPC. An existing VPC gets none. */
+export function addInterfaceEndpoints(
   parent: Construct,
   cluster: AwsCluster,
   network: Network,
@@ -32,7 +32,7 @@ export function interfaceEndpoints(
     securityGroupId: group.id,
     referencedSecurityGroupId: members.id,
   });
-  members.allowOut("to_endpoints", HTTPS_PORT, "endpoints of AWS services", {
+  members.addEgressRule("to_endpoints", HTTPS_PORT, "endpoints of AWS services", {
     referencedSecurityGroupId: group.id,
   });
 
@@ -52,7 +52,7 @@ export function interfaceEndpoints(
   );
 }
 
-/** An endpoint supports only one subnet per zone. */
+/** Returns the ID of the first subnet in each zone. An endpoint supports only one subnet per zone. */
 function oneSubnetPerZone({ aws }: AwsCluster, network: NewNetwork): string[] {
   const { subnets } = aws.network;
   return subnets

@@ -15,27 +15,30 @@ import type { Architecture } from "../../cluster/etcd-release";
 import { EC2_ARCHITECTURES } from "../../cluster/instance-types";
 import type { MemberOutput } from "../../cluster/outputs";
 import { MACHINE } from "../../rendering/machine-layout";
-import { renderUserData } from "../../rendering/user-data";
+import { renderUserData } from "../../rendering/member-files";
 import { shareVolumeTags } from "../aspect-tags";
-import { joinedLines } from "../hcl-string";
+import { addLinesLocal } from "../hcl-string";
 import { IGNORED_CHANGES, InstanceSettings } from "../instance-settings";
-import { casDigest } from "../plan-checks/certificate-check";
+import { caDigest } from "../plan-checks/certificate-check";
 import { hasDefaultTags } from "../plan-checks/default-tags";
 import type { DeployedMembers } from "../plan-checks/deployed-members";
 import { CAS_TAG, memberTags, REPLACES_TAG, tagsFor } from "../tags";
-import { memberObjects } from "./bucket-objects";
-import { memberRole, type MemberRoleProps } from "./member-role";
+import { addMemberObjects } from "./bucket-objects";
+import { addMemberRole, type MemberRoleProps } from "./member-role";
 import type { MemberSubnet } from "./network";
 import type { SecurityGroup } from "./security-group";
 
-/** The provider's default of ten minutes is too short for snapshots of large databases. */
+/**
+ * Timeout for deleting a data volume, which includes its final snapshot. The provider's default of ten minutes is too
+ * short for large databases.
+ */
 const SNAPSHOT_TIMEOUT = "60m";
 
 export interface MemberInstanceProps extends MemberRoleProps {
   readonly deployed: DeployedMembers;
   readonly securityGroup: SecurityGroup;
   readonly amiId: string;
-  /** The cluster with all additions to cloud-init, which are only complete at synthesis. */
+  /** Returns the cluster with all additions to cloud-init, which are only complete at synthesis. */
   readonly finalCluster: () => AwsCluster;
   /** Name of the spread placement group. @default - no placement group */
   readonly placementGroupName: string | undefined;
@@ -43,9 +46,7 @@ export interface MemberInstanceProps extends MemberRoleProps {
   readonly dependsOn: readonly ITerraformDependable[];
 }
 
-/**
- * One member. Its network interface and data volume are kept when its instance is replaced.
- */
+/** The AWS resources of one member. Its network interface and data volume are kept when its instance is replaced. */
 export class MemberInstance extends Construct {
   /** The EC2 instance. Its ID changes when `roll` replaces it. */
   readonly instance: Instance;
@@ -55,14 +56,14 @@ export class MemberInstance extends Construct {
   readonly volume: EbsVolume;
   /** The network interface with the member's address. */
   readonly networkInterface: NetworkInterface;
-  /** The last resource that a member needs to start. */
+  /** The attachment of the data volume, which is the last resource that a member needs to start. */
   readonly attachment: VolumeAttachment;
   /** @internal IDs for the stack's outputs. */
   readonly outputs: NonNullable<MemberOutput["aws"]>;
   /** @internal Terraform expression for a text that names the outdated settings of the instance; empty without any. */
   readonly pendingChanges: string;
 
-  /** @internal Only `EtcdCluster` creates members. */
+  /** Creates the member's resources. @internal Only `EtcdCluster` creates members. */
   constructor(scope: Construct, id: string, props: MemberInstanceProps) {
     super(scope, id);
     const { cluster, member, network, storage, deployed } = props;
@@ -74,18 +75,18 @@ export class MemberInstance extends Construct {
     this.volume = this.addDataVolume(props, subnet);
 
     // At its first boot, the instance uses its role to download its keys from the bucket.
-    const { role, instanceProfile, policies } = memberRole(this, props);
+    const { role, instanceProfile, policies } = addMemberRole(this, props);
     this.role = role;
-    const objects = memberObjects(this, cluster, member, { storage, dataVolumeId: this.volume.id });
+    const objects = addMemberObjects(this, cluster, member, { storage, dataVolumeId: this.volume.id });
     const neededAtBoot = [...subnet.routes, ...publicAddress, ...policies, ...objects, ...props.dependsOn];
 
     // The user data is the cloud-init that writes etcd's env file and systemd unit. It is rendered at synthesis, after
     // the last `addCloudInit`, and stored as lines for readable diffs.
-    const userData = joinedLines(this, "user_data", lazyUserData(props));
+    const userData = addLinesLocal(this, "user_data", lazyUserData(props));
     this.instance = this.addInstance(props, { userData, profile: instanceProfile, dependsOn: neededAtBoot });
     // The provider applies the instance's `volume_tags` to the data volume too, which must keep its own tags.
     shareVolumeTags(this.volume, this.instance);
-    deployed.preventReplacementIfProtected(this.instance, member);
+    deployed.addTerminationProtectionCheck(this.instance, member);
 
     // Terraform ignores changed settings, or it would stop all members at once. It reports them for `roll` instead.
     const settings = new InstanceSettings(this, "settings", { ...props, instance: this.instance, userData });
@@ -98,7 +99,7 @@ export class MemberInstance extends Construct {
       // Stops etcd and unmounts the file system before the volume is attached to another instance.
       stopInstanceBeforeDetaching: true,
     });
-    this.outputs = this.collectOutputs(subnet, settings);
+    this.outputs = this.collectOutputs(subnet, settings, this.addRootVolumeLookup());
   }
 
   private addNetworkInterface(props: MemberInstanceProps, subnet: MemberSubnet): NetworkInterface {
@@ -114,7 +115,7 @@ export class MemberInstance extends Construct {
         // The address is part of the member list.
         preventDestroy: cluster.aws.preventDestroy,
         ignoreChanges: [`tags["${REPLACES_TAG}"]`],
-        postcondition: [props.deployed.keepsInterface(member)],
+        postcondition: [props.deployed.interfaceCondition(member)],
       },
     });
   }
@@ -165,7 +166,7 @@ export class MemberInstance extends Construct {
       userData: `\${sensitive(${userData})}`,
       tags: {
         ...memberTags(cluster, member),
-        [CAS_TAG]: `\${${casDigest(this, cluster)}}`,
+        [CAS_TAG]: `\${${caDigest(this, cluster)}}`,
         ...replacesTag(props),
       },
       dependsOn,
@@ -179,12 +180,18 @@ export class MemberInstance extends Construct {
     });
   }
 
-  private collectOutputs(subnet: MemberSubnet, settings: InstanceSettings): MemberInstance["outputs"] {
+  private addRootVolumeLookup(): DataAwsEbsVolume {
     // The root volume shows the age of the system. Reading the AMI's date would fail once its owner deletes it.
-    const rootVolume = new DataAwsEbsVolume(this, "root_volume", {
+    return new DataAwsEbsVolume(this, "root_volume", {
       filter: [{ name: "volume-id", values: [this.instance.rootBlockDevice.volumeId] }],
     });
+  }
 
+  private collectOutputs(
+    subnet: MemberSubnet,
+    settings: InstanceSettings,
+    rootVolume: DataAwsEbsVolume,
+  ): MemberInstance["outputs"] {
     return {
       installedAt: rootVolume.createTime,
       instanceId: this.instance.id,
@@ -198,14 +205,18 @@ export class MemberInstance extends Construct {
   }
 
   /**
-   * The provider reads the tags of all attached volumes as one map, and leaves out its default tags. With default tags,
-   * plans would therefore never be empty, or remove tags from the data volume.
+   * Returns the entry of `ignore_changes` for volume tags: all of them if a provider has default tags, or else only
+   * `Name`. The provider reads the tags of all attached volumes as one map, and leaves out its default tags. With
+   * default tags, plans would therefore never be empty, or remove tags from the data volume.
    */
   private ignoredVolumeTags(): string {
     return hasDefaultTags(this) ? "volume_tags" : 'volume_tags["Name"]';
   }
 
-  /** Belongs to the network interface, so that it is kept when the instance is replaced. */
+  /**
+   * Adds an Elastic IP if the members are public. It belongs to the network interface, so that it is kept when the
+   * instance is replaced.
+   */
   private addPublicAddress({ cluster, member, network }: MemberInstanceProps): ITerraformDependable[] {
     if (cluster.aws.network.internet !== "public") return [];
     const address = new Eip(this, "public_address", {
@@ -229,7 +240,10 @@ function replacesTag({ deployed, member }: MemberInstanceProps) {
   return { [REPLACES_TAG]: `\${${deployed.instanceIdOf(member)}}` };
 }
 
-/** CDKTF asks for the text several times, but it is only rendered again if there are new additions. */
+/**
+ * Returns a function that renders the member's user data. CDKTF asks for the text several times, but it is only
+ * rendered again if there are new additions.
+ */
 function lazyUserData({ finalCluster, member }: MemberInstanceProps): () => string {
   let rendered: { cluster: AwsCluster; text: string } | undefined;
   return () => {
@@ -240,17 +254,17 @@ function lazyUserData({ finalCluster, member }: MemberInstanceProps): () => stri
 }
 
 /**
- * A group whose instances run on separate racks, with at most seven instances per zone. It is free, and also exists if
- * the definition does not use it, because members leave it one at a time.
+ * Adds a placement group whose instances run on separate racks, with at most seven instances per zone. It is free, and
+ * also exists if the definition does not use it, because members leave it one at a time.
  * @see https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/placement-strategies.html#placement-groups-spread
  */
-export function placementGroup(scope: Construct, cluster: AwsCluster): PlacementGroup {
+export function addPlacementGroup(scope: Construct, cluster: AwsCluster): PlacementGroup {
   const name = `etcd-${cluster.name}`;
   return new PlacementGroup(scope, "placement", { name, strategy: "spread", tags: tagsFor(cluster, name) });
 }
 
 /**
- * Public parameters with the ID of the latest AMI.
+ * Returns the names of the public SSM parameters with the ID of the latest AMI.
  * @see https://docs.aws.amazon.com/linux/al2023/ug/ec2.html#launch-via-aws-cli
  * @see https://wiki.debian.org/Cloud/AmazonEC2Image
  * @see https://documentation.ubuntu.com/aws/aws-how-to/instances/find-ubuntu-images/
@@ -264,8 +278,8 @@ const amiParameters = (architecture: Architecture): Record<Image, string> => ({
   "ubuntu-24.04": `/aws/service/canonical/ubuntu/server/24.04/stable/current/${architecture}/hvm/ebs-gp3/ami-id`,
 });
 
-/** The AMI in the definition, or the latest one for its image and architecture. */
-export function amiId(scope: Construct, { aws }: AwsCluster): string {
+/** Returns the AMI ID in the definition, or adds a lookup of the latest AMI for its image and architecture. */
+export function addAmiLookup(scope: Construct, { aws }: AwsCluster): string {
   if (aws.amiId !== undefined) return aws.amiId;
   const name = amiParameters(aws.architecture)[aws.image];
   // The provider marks `value` as sensitive, which would hide the AMI in plans.

@@ -38,7 +38,7 @@ export interface MemberRoleProps {
 interface MemberRole {
   readonly role: IamRole;
   readonly instanceProfile: string;
-  /** Instances depend on them. */
+  /** The role's inline policy and policy attachments. The instance depends on them. */
   readonly policies: readonly ITerraformDependable[];
 }
 
@@ -61,8 +61,8 @@ const SESSION_MANAGER_STATEMENT: DataAwsIamPolicyDocumentStatement = {
   resources: ["*"],
 };
 
-/** Trust policy that only allows EC2 instances. */
-export function instancesOnly(scope: Construct, id: string, account: Account): DataAwsIamPolicyDocument {
+/** Adds a trust policy document that allows only EC2 instances to assume a role. */
+export function addEc2TrustPolicy(scope: Construct, id: string, account: Account): DataAwsIamPolicyDocument {
   return new DataAwsIamPolicyDocument(scope, id, {
     statement: [
       {
@@ -73,8 +73,11 @@ export function instancesOnly(scope: Construct, id: string, account: Account): D
   });
 }
 
-/** The role of one member. It can only read its own part of the bucket, the programs and the tarball. */
-export function memberRole(
+/**
+ * Adds the IAM role and instance profile of a member. In the bucket, the role can read only the member's own files, the
+ * shared scripts and units, the tarballs, and the files of a restore.
+ */
+export function addMemberRole(
   scope: Construct,
   { cluster, member, network, restrictions, storage, trust }: MemberRoleProps,
 ): MemberRole {
@@ -132,7 +135,10 @@ export function memberRole(
   return { role, instanceProfile: profile.name, policies: [policy, ...attachments] };
 }
 
-/** Without the index in the list: if a policy moved, Terraform could attach it again before it detaches it. */
+/**
+ * Returns the part of a construct ID that identifies an attached policy. The index is used only if the ARN is a token:
+ * if a policy moved in the list, Terraform could attach it again before it detaches it.
+ */
 function idOf(policyArn: string, index: number): string {
   return Token.isUnresolved(policyArn)
     ? `${index}`
@@ -172,12 +178,12 @@ function bucketStatements(member: AwsMember, storage: Storage): DataAwsIamPolicy
       sid: "Encrypt",
       actions: ["kms:GenerateDataKey"],
       resources: [kmsKeyArn],
-      condition: onlyFor(storage, written),
+      condition: kmsConditions(storage, written),
     },
   ];
 }
 
-/** Allows S3 to decrypt these objects for the role. */
+/** Returns a policy statement that allows S3 to decrypt these objects for the role. */
 export function decryptStatement(
   storage: Storage,
   objectArns: readonly string[],
@@ -186,12 +192,12 @@ export function decryptStatement(
     sid: "Decrypt",
     actions: ["kms:Decrypt"],
     resources: [storage.kmsKeyArn],
-    condition: onlyFor(storage, objectArns),
+    condition: kmsConditions(storage, objectArns),
   };
 }
 
-/** S3 sends the object's ARN to KMS, so this limits a permission for the key to these objects in S3. */
-function onlyFor({ serviceNames }: Storage, objectArns: readonly string[]) {
+/** Returns IAM conditions that limit a KMS permission to these S3 objects. S3 sends the object's ARN to KMS. */
+function kmsConditions({ serviceNames }: Storage, objectArns: readonly string[]) {
   return [
     { test: "StringEquals", variable: "kms:ViaService", values: [...serviceNames] },
     { test: "StringLike", variable: "kms:EncryptionContext:aws:s3:arn", values: [...objectArns] },

@@ -16,7 +16,7 @@ export interface MemberSubnet {
   readonly id: string;
   /** Zone in which the subnet was created. */
   readonly availabilityZone: string;
-  /** Checks that the subnet matches the definition. Resources in the subnet depend on them. */
+  /** Data sources that check that the subnet matches the definition. Resources in the subnet depend on them. */
   readonly checks: ITerraformDependable[];
   /** Routes that instances in the subnet depend on, because they need S3 to start. */
   readonly routes: ITerraformDependable[];
@@ -26,7 +26,7 @@ export interface MemberSubnet {
 export interface Network {
   readonly vpcId: string;
   subnet(definition: AwsSubnet): MemberSubnet;
-  /** IDs of the subnets for other resources, which do not get the address of a member. */
+  /** IDs of the subnets for the user's own resources. In a new VPC, those cannot take a member's address. */
   readonly sharedSubnetIds: readonly string[];
   /** Route tables of the subnets, as far as they are known. */
   readonly routeTableIds: readonly string[];
@@ -55,13 +55,16 @@ export class ExistingNetwork extends Construct implements Network {
     this.routeTableIds = routeTableIds;
     this.sharedSubnetIds = subnets.map(idOf);
     this.subnets = new Map(
-      subnets.map((subnet, index) => [subnet.cidr, this.findSubnet(`subnet_${index}`, subnet, zoneChecks)]),
+      subnets.map((subnet, index) => [
+        subnet.cidr,
+        this.addSubnetLookup(`subnet_${index}`, subnet, zoneChecks),
+      ]),
     );
     // No policy, because it would also apply to other clients that use these route tables.
     this.endpoint =
       routeTableIds.length === 0
         ? undefined
-        : s3Endpoint(this, "s3", { cluster, vpcId, routeTableIds: [...routeTableIds] });
+        : addS3Endpoint(this, "s3", { cluster, vpcId, routeTableIds: [...routeTableIds] });
     this.s3PrefixListId =
       this.endpoint?.prefixListId ??
       new DataAwsPrefixList(this, "s3_addresses", { name: s3ServiceName(cluster) }).id;
@@ -78,7 +81,7 @@ export class ExistingNetwork extends Construct implements Network {
   }
 
   /** Reads the subnet and compares it with the definition, which determines addresses and volumes. */
-  private findSubnet(id: string, subnet: AwsSubnet, zoneChecks: ZoneChecks): DataAwsSubnet {
+  private addSubnetLookup(id: string, subnet: AwsSubnet, zoneChecks: ZoneChecks): DataAwsSubnet {
     const postcondition = (attribute: string, key: string, expected: string) => ({
       condition: `\${self.${attribute} == ${hclString(expected)}}`,
       errorMessage: `Subnet \${self.id} has the ${key} \${self.${attribute}}, but the definition has ${expected}. Fix ${key} or id in aws.network.subnets.`,
@@ -93,7 +96,7 @@ export class ExistingNetwork extends Construct implements Network {
             condition: `\${self.vpc_id == ${hclString(this.vpcId)}}`,
             errorMessage: `Subnet \${self.id} is in VPC \${self.vpc_id}, but the definition has ${this.vpcId}. Fix aws.network.`,
           },
-          ...zoneChecks.instanceTypeIsOffered(subnet),
+          ...zoneChecks.instanceTypeConditions(subnet),
         ],
       },
     });
@@ -109,12 +112,12 @@ interface S3EndpointProps {
   readonly cluster: AwsCluster;
   readonly vpcId: string;
   readonly routeTableIds: string[];
-  /** Limits access through the endpoint; see {@link s3EndpointPolicy}. */
+  /** Limits access through the endpoint; see {@link addS3EndpointPolicy}. */
   readonly policy?: DataAwsIamPolicyDocument | undefined;
 }
 
-/** A gateway endpoint for S3, which is free. */
-export function s3Endpoint(
+/** Adds a gateway endpoint for S3, which is free. */
+export function addS3Endpoint(
   scope: Construct,
   id: string,
   { cluster, vpcId, routeTableIds, policy }: S3EndpointProps,
@@ -135,10 +138,11 @@ function s3ServiceName({ aws }: AwsCluster): string {
 }
 
 /**
- * Allows only the cluster's bucket, so that data cannot be copied from a member to another one, and the repositories of
- * Amazon Linux. If the definition adds policies to the members' roles, these policies determine the buckets.
+ * Adds a policy document that limits the S3 endpoint to the cluster's bucket and the repositories of Amazon Linux, so
+ * that a member cannot copy data to a different bucket. If the definition adds policies to the members' roles, these
+ * policies determine the buckets.
  */
-export function s3EndpointPolicy(
+export function addS3EndpointPolicy(
   scope: Construct,
   id: string,
   { bucketArn }: Storage,

@@ -16,7 +16,7 @@ import type { Account } from "../account";
 import type { ZoneChecks } from "../plan-checks/zone-checks";
 import { tagsFor } from "../tags";
 import type { Storage } from "./bucket";
-import { s3Endpoint, s3EndpointPolicy, type MemberSubnet, type Network } from "./network";
+import { addS3Endpoint, addS3EndpointPolicy, type MemberSubnet, type Network } from "./network";
 
 const ANYWHERE = "0.0.0.0/0";
 
@@ -67,13 +67,13 @@ export class NewNetwork extends Construct implements Network {
       ]),
     );
 
-    this.endpoint = s3Endpoint(this, "s3", {
+    this.endpoint = addS3Endpoint(this, "s3", {
       cluster,
       vpcId: vpc.id,
       routeTableIds: [routes.id],
       // With internet access, a policy would only block other buckets, such as the repositories of Amazon Linux.
       policy:
-        internet === "none" ? s3EndpointPolicy(this, "s3_policy", storage, cluster, account) : undefined,
+        internet === "none" ? addS3EndpointPolicy(this, "s3_policy", storage, cluster, account) : undefined,
     });
     this.s3PrefixListId = this.endpoint.prefixListId;
     this.internetRoute = this.addInternetRoute(routes, cidr);
@@ -84,7 +84,7 @@ export class NewNetwork extends Construct implements Network {
     return [...this.subnets.values()].map(({ reservation }) => reservation);
   }
 
-  /** Resources that use these IDs are created after the reservations. */
+  /** IDs of the members' subnets. Resources that use these IDs are created after the reservations. */
   get sharedSubnetIds(): readonly string[] {
     return this.reservations.map(({ subnetId }) => subnetId);
   }
@@ -114,7 +114,7 @@ export class NewNetwork extends Construct implements Network {
       mapPublicIpOnLaunch: false,
       tags: this.tags(availabilityZone),
       lifecycle: {
-        postcondition: [zoneChecks.zoneExists(), ...zoneChecks.instanceTypeIsOffered(definition)],
+        postcondition: [zoneChecks.zoneCondition(), ...zoneChecks.instanceTypeConditions(definition)],
         // Existing subnets and their members keep their zone when this package gets other default zones.
         ...(hasDefaultSubnets ? { ignoreChanges: ["availability_zone", 'tags["Name"]'] } : {}),
       },
@@ -124,16 +124,17 @@ export class NewNetwork extends Construct implements Network {
       subnetId: subnet.id,
       routeTableId: routes.id,
     });
-    const reservation = this.reserveMemberAddresses(`${id}_members`, definition, subnet);
+    const reservation = this.addAddressReservations(`${id}_members`, definition, subnet);
     return { subnet, association, reservation };
   }
 
   /**
-   * Existing resources keep their addresses.
+   * Reserves the members' addresses in a subnet, so that AWS does not assign them to other resources. Existing
+   * resources keep their addresses.
    * @returns the last reservation to be created
    * @see https://docs.aws.amazon.com/vpc/latest/userguide/subnet-cidr-reservation.html
    */
-  private reserveMemberAddresses(
+  private addAddressReservations(
     id: string,
     definition: AwsSubnet,
     { id: subnetId }: Subnet,
@@ -172,8 +173,8 @@ export class NewNetwork extends Construct implements Network {
   }
 
   /**
-   * A NAT gateway in its own small public subnet. One is sufficient for all zones, because members need the internet
-   * only during setup.
+   * Adds a NAT gateway in its own small public subnet. One is sufficient for all zones, because members need the
+   * internet only during setup.
    */
   private addNatGateway(internetGateway: InternetGateway, vpcCidr: string): NatGateway {
     const { vpcId } = this;

@@ -14,23 +14,23 @@ import type { Network } from "./network";
 
 export const HTTPS_PORT = 443;
 
-/** https://docs.aws.amazon.com/vpc/latest/userguide/vpc-cidr-blocks.html */
+/** Private IPv4 ranges that VPCs use. https://docs.aws.amazon.com/vpc/latest/userguide/vpc-cidr-blocks.html */
 const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"];
 
 const NO_CLIENTS =
   "a cluster in an existing VPC has no clients by default. Call allowFrom, or set aws.clientAccess";
 
 /**
- * Allows clients in the definition and other members to connect to the members. Outbound, members can connect to each
- * other and S3, in an existing VPC to interface endpoints, and to other addresses only if the definition requires it.
- * Security groups do not filter Amazon's DNS, NTP and instance metadata.
+ * The members' security group. Allows clients in the definition and other members to connect to the members. Outbound,
+ * members can connect to each other and S3, in an existing VPC to interface endpoints, and to other addresses only if
+ * the definition requires it. Security groups do not filter Amazon's DNS, NTP and instance metadata.
  * @see https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html#security-group-basics
  */
 export class SecurityGroup extends Construct {
   readonly id: string;
   /** Rules for outbound connections. */
   readonly outbound: VpcSecurityGroupEgressRule[] = [];
-  /** IPv4 ranges of the clients. {@link allowFrom} changes this list. */
+  /** IPv4 ranges of the clients. {@link addClient} changes this list. */
   readonly clientCidrs: string[] = [];
   /** IDs of the rules that allow the whole of a new VPC. Undefined once a client is named. */
   private defaultRules: string[] | undefined;
@@ -56,22 +56,23 @@ export class SecurityGroup extends Construct {
     const members: Peer = { referencedSecurityGroupId: group.id };
 
     // A member that has lost its data connects to the client port of the others.
-    this.allowIn("clients_members", CLIENT_PORT, "members as clients of each other", members);
-    this.allowIn("peers", PEER_PORT, "etcd peers", members);
+    this.addIngressRule("clients_members", CLIENT_PORT, "members as clients of each other", members);
+    this.addIngressRule("peers", PEER_PORT, "etcd peers", members);
 
     const { cidrs, securityGroupIds, isDefault } = cluster.aws.clientAccess;
-    const rules = cidrs.flatMap((cidrIpv4) => this.allowClient({ cidrIpv4 }));
+    const rules = cidrs.flatMap((cidrIpv4) => this.addClientRules({ cidrIpv4 }));
     this.defaultRules = isDefault ? rules : undefined;
     this.node.addValidation({ validate: () => (this.defaultRules?.length === 0 ? [NO_CLIENTS] : []) });
-    for (const referencedSecurityGroupId of securityGroupIds) this.allowClient({ referencedSecurityGroupId });
+    for (const referencedSecurityGroupId of securityGroupIds)
+      this.addClientRules({ referencedSecurityGroupId });
 
     const scrapers = cluster.aws.metricsAccess;
-    for (const cidrIpv4 of scrapers.cidrs) this.allowMetricsFrom({ cidrIpv4 });
-    for (const id of scrapers.securityGroupIds) this.allowMetricsFrom({ referencedSecurityGroupId: id });
+    for (const cidrIpv4 of scrapers.cidrs) this.addScraper({ cidrIpv4 });
+    for (const id of scrapers.securityGroupIds) this.addScraper({ referencedSecurityGroupId: id });
 
-    this.allowOut("to_members", CLIENT_PORT, "members as clients of each other", members);
-    this.allowOut("to_peers", PEER_PORT, "etcd peers", members);
-    this.allowOut("to_s3", HTTPS_PORT, "the bucket of the cluster, in S3", {
+    this.addEgressRule("to_members", CLIENT_PORT, "members as clients of each other", members);
+    this.addEgressRule("to_peers", PEER_PORT, "etcd peers", members);
+    this.addEgressRule("to_s3", HTTPS_PORT, "the bucket of the cluster, in S3", {
       prefixListId: network.s3PrefixListId,
     });
 
@@ -79,65 +80,76 @@ export class SecurityGroup extends Construct {
     // contain them.
     if (cluster.aws.network.vpcId !== undefined) {
       for (const cidrIpv4 of PRIVATE_RANGES) {
-        this.allowOut(`to_${cidrIpv4.replace(/[./]/g, "-")}`, HTTPS_PORT, "VPC endpoints of AWS services", {
-          cidrIpv4,
-        });
+        this.addEgressRule(
+          `to_${cidrIpv4.replace(/[./]/g, "-")}`,
+          HTTPS_PORT,
+          "VPC endpoints of AWS services",
+          {
+            cidrIpv4,
+          },
+        );
       }
     }
 
     for (const [port, description] of portsToAnywhere(cluster)) {
-      this.allowOut(`to_anywhere_${port}`, port, description, { cidrIpv4: "0.0.0.0/0" });
+      this.addEgressRule(`to_anywhere_${port}`, port, description, { cidrIpv4: "0.0.0.0/0" });
     }
   }
 
-  allowOut(id: string, port: number, description: string, to: Peer): void {
+  addEgressRule(id: string, port: number, description: string, to: Peer): void {
     this.outbound.push(
       new VpcSecurityGroupEgressRule(this, id, { ...this.rule(id, port, description), ...to }),
     );
   }
 
-  /** Allows one more client. Like the first client in the definition, it replaces the default, the whole VPC. */
-  allowFrom(client: Peer): void {
+  /** Adds the rules for a client, and removes the default rules that allow the whole VPC. */
+  addClient(client: Peer): void {
     for (const id of this.defaultRules ?? []) this.node.tryRemoveChild(id);
     if (this.defaultRules !== undefined) this.clientCidrs.length = 0;
     this.defaultRules = undefined;
-    this.allowClient(client);
+    this.addClientRules(client);
   }
 
-  /** @throws {UsageError} if the members have no metrics port */
-  allowMetricsFrom(scraper: Peer): void {
+  /**
+   * Opens the metrics port to a scraper.
+   *
+   * @throws {UsageError} if the members have no metrics port
+   */
+  addScraper(scraper: Peer): void {
     if (this.metricsPort === undefined) {
       throw new UsageError("allowMetricsFrom: requires etcd.metricsPort", { remedy: "set it, e.g. to 2381" });
     }
-    const id = this.allowOnce("metrics", this.metricsPort, scraper);
+    const id = this.addIngressRuleOnce("metrics", this.metricsPort, scraper);
     // If the scraper's range is the whole VPC, its rule must stay when the first client is named.
     this.defaultRules = this.defaultRules?.filter((other) => other !== id);
   }
 
-  /** @returns the IDs of the rules */
-  private allowClient(client: Peer): string[] {
+  /** Opens the client port, and the metrics port if there is one. Returns the construct IDs of the rules. */
+  private addClientRules(client: Peer): string[] {
     if ("cidrIpv4" in client && !this.node.tryFindChild(`clients_${this.nameOf(client.cidrIpv4)}`)) {
       this.clientCidrs.push(client.cidrIpv4);
     }
-    const id = this.allowOnce("clients", CLIENT_PORT, client);
-    return this.metricsPort === undefined ? [id] : [id, this.allowOnce("metrics", this.metricsPort, client)];
+    const id = this.addIngressRuleOnce("clients", CLIENT_PORT, client);
+    return this.metricsPort === undefined
+      ? [id]
+      : [id, this.addIngressRuleOnce("metrics", this.metricsPort, client)];
   }
 
-  /** @returns the ID of the rule */
-  private allowOnce(use: "clients" | "metrics", port: number, from: Peer): string {
+  /** Adds an inbound rule unless it already exists, and returns its construct ID. */
+  private addIngressRuleOnce(use: "clients" | "metrics", port: number, from: Peer): string {
     const id = `${use}_${this.nameOf(Object.values(from)[0]!)}`;
     // EC2 rejects duplicate rules.
     if (this.node.tryFindChild(id)) return id;
-    const rule = this.allowIn(id, port, `etcd ${use}`, from);
+    const rule = this.addIngressRule(id, port, `etcd ${use}`, from);
     if ("cidrIpv4" in from && Token.isUnresolved(from.cidrIpv4)) {
-      rule.lifecycle = { precondition: [isNotTooWide(addLocal(rule, "range", from.cidrIpv4), use)] };
+      rule.lifecycle = { precondition: [rangeWidthCondition(addLocal(rule, "range", from.cidrIpv4), use)] };
     }
     return id;
   }
 
   /**
-   * Names depend only on the source, not on its place in a list: if a rule got a new name, EC2 would reject it as a
-   * duplicate of the old one.
+   * Returns the part of a rule's name that identifies its source. Names depend only on the source, not on its place in
+   * a list: if a rule got a new name, EC2 would reject it as a duplicate of the old one.
    */
   private nameOf(source: string): string {
     if (!Token.isUnresolved(source)) return source.replace(/[./]/g, "-");
@@ -146,7 +158,12 @@ export class SecurityGroup extends Construct {
     return createHash("sha256").update(expression).digest("hex").slice(0, 8);
   }
 
-  private allowIn(id: string, port: number, description: string, from: Peer): VpcSecurityGroupIngressRule {
+  private addIngressRule(
+    id: string,
+    port: number,
+    description: string,
+    from: Peer,
+  ): VpcSecurityGroupIngressRule {
     return new VpcSecurityGroupIngressRule(this, id, { ...this.rule(id, port, description), ...from });
   }
 
@@ -155,8 +172,12 @@ export class SecurityGroup extends Construct {
   }
 }
 
-/** @param cidr Terraform expression for a range that is not known during synthesis */
-function isNotTooWide(cidr: string, use: "clients" | "metrics"): Precondition {
+/**
+ * Returns the precondition that a range is not wider than a /8.
+ *
+ * @param cidr Terraform expression for a range that is not known during synthesis
+ */
+function rangeWidthCondition(cidr: string, use: "clients" | "metrics"): Precondition {
   const [port, users] = use === "clients" ? ["client", "clients"] : ["metrics", "scrapers"];
   return {
     condition: `\${tonumber(split("/", ${cidr})[1]) >= ${LARGEST_PRIVATE_NETWORK}}`,
@@ -175,7 +196,7 @@ export function tcpRule(cluster: AwsCluster, id: string, port: number, descripti
   };
 }
 
-/** Outbound ports to any address, with a description. */
+/** Returns the ports on which members may connect to any address, each with the description for its rule. */
 function portsToAnywhere({ aws, etcd }: AwsCluster): Map<number, string> {
   const { vpcId, internet } = aws.network;
   const reasons = new Map<number, string>();

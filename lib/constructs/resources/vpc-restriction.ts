@@ -16,7 +16,7 @@ import type { Network } from "./network";
  * @returns policy documents for the roles of members in a subnet, by its CIDR
  * @see https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-keys.html#condition-keys-sourcevpc
  */
-export function vpcRestrictions(
+export function addVpcRestrictions(
   scope: Construct,
   { aws }: AwsCluster,
   network: Network,
@@ -24,8 +24,8 @@ export function vpcRestrictions(
 ): ReadonlyMap<string, string[]> {
   const subnets = aws.network.subnets.filter((subnet) => canHaveEndpoint(subnet, aws));
   if (subnets.length === 0) return new Map();
-  const policy = denyFromOutside(scope, network, storage);
-  return new Map(subnets.map((subnet) => [subnet.cidr, ifEndpoint(scope, subnet, aws, policy)]));
+  const policy = addVpcOnlyPolicy(scope, network, storage);
+  return new Map(subnets.map((subnet) => [subnet.cidr, addEndpointRouteLookup(scope, subnet, aws, policy)]));
 }
 
 function canHaveEndpoint({ id }: AwsSubnet, aws: Aws): boolean {
@@ -35,7 +35,7 @@ function canHaveEndpoint({ id }: AwsSubnet, aws: Aws): boolean {
   return routeTableIds.length > 0 && ![id, ...routeTableIds].some((value) => Token.isUnresolved(value));
 }
 
-function denyFromOutside(
+function addVpcOnlyPolicy(
   scope: Construct,
   network: Network,
   { bucketArn }: Storage,
@@ -56,9 +56,10 @@ function denyFromOutside(
 }
 
 /**
- * In an existing VPC, subnets without a route to the endpoint may have another one to S3, e.g. through a NAT gateway.
+ * Returns a list with the policy's JSON if the subnet has a route to the S3 endpoint, and an empty list otherwise. Adds
+ * a lookup for an existing subnet, which may reach S3 in a different way, e.g. through a NAT gateway.
  */
-function ifEndpoint(
+function addEndpointRouteLookup(
   scope: Construct,
   { id, cidr }: AwsSubnet,
   aws: Aws,

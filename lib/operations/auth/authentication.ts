@@ -1,5 +1,5 @@
-/** The key `auth` of the definition, for `up`, `roll` and `restore`. */
-import { OPEN, presentAuthentication } from "../../backups/authentication";
+/** Plans and applies the key `auth` of the definition, for `up`, `roll` and `restore`. */
+import { OPEN_ACCESS_WARNING, presentAuthentication } from "../../backups/authentication";
 import { withTemporaryFolder } from "../../backups/snapshot-file";
 import { conflictOf, managedUsers } from "../../changes/member-users";
 import { untilAccepted } from "../../changes/membership";
@@ -21,7 +21,10 @@ import { printNotice, type Progress } from "../../common/print";
 import { applicationLeaves } from "../../pki/inventory";
 import { planPki, type LeafPlan } from "../../pki/plan";
 
-/** The applications in `pki/` that cannot log in. Without a common name, they need a user with a password. */
+/**
+ * Returns the certificates in `pki/` of applications that cannot log in with authentication enabled. Each application
+ * needs a user of its name, with a password if its certificate has no common name.
+ */
 export const lockedOut = (
   cluster: Cluster,
   users: readonly string[],
@@ -34,11 +37,11 @@ export const lockedOut = (
 export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
   `warning: applications that cannot log in will be locked out: ${joinAnd(leaves.map(({ owner }) => owner))}`;
 
-/** The list goes through the Raft log, so the member is up to date afterwards. */
+/** Lists etcd's users. The request goes through the Raft log, so the member is up to date afterwards. */
 export const listUsers = (member: MemberClient) => member.call(({ auth }, call) => auth.userList(call));
 
 /**
- * Compares the cluster with `auth`, which must be set. Changes nothing.
+ * Plans the changes that the definition's `auth` requires. `auth` must be set. Changes nothing.
  *
  * @returns `summary` has lines for the plan, and `switches` is whether authentication is turned on or off
  * @throws {UsageError} if a user that would get the role root may belong to an application
@@ -66,7 +69,7 @@ export async function planAuth(client: ClusterClient, cluster: Cluster, context:
   const missing = managed.filter((name) => roles[existing.indexOf(name)]?.includes(ROOT) !== true);
   const switches = isEnabled !== cluster.auth;
   const summary = missing.length === 0 ? [] : [`grant the role root to ${joinAnd(missing)}`];
-  if (switches && isEnabled) summary.push(`disable authentication: ${OPEN}`);
+  if (switches && isEnabled) summary.push(`disable authentication: ${OPEN_ACCESS_WARNING}`);
   if (enables) {
     summary.push(
       "enable authentication",
@@ -81,7 +84,10 @@ export async function planAuth(client: ClusterClient, cluster: Cluster, context:
   return { member, users, missing, switches, summary };
 }
 
-/** Without authentication, only a snapshot shows who has a password. */
+/**
+ * Returns the users in `names` that have a password. If authentication is off, this downloads a snapshot, because
+ * nothing else shows who has one.
+ */
 export async function usersWithPassword(
   member: MemberClient,
   names: readonly string[],
@@ -124,7 +130,8 @@ function conflictError(
 }
 
 /**
- * Makes the cluster agree with `auth`, which must be set. If it is interrupted, the next run continues.
+ * Enables or disables authentication according to `auth`, which must be set. First grants the role root to the managed
+ * users that lack it. If this is interrupted, the next run continues.
  *
  * @param force enables authentication first, and only then rejects users that may belong to an application
  * @throws {UsageError} as {@link planAuth} does

@@ -35,11 +35,14 @@ export interface GrantRequest {
   readonly permissions: readonly Permission[];
   /** Grant the role root, instead of a role with permissions. @default false */
   readonly isRoot?: boolean | undefined;
-  /** For a new user, or any user while authentication is off. @default - the user logs in with a client certificate */
+  /**
+   * Password to set for a new user, or for an existing user while authentication is off.
+   * @default - the user logs in with a client certificate
+   */
   readonly password?: string | undefined;
 }
 
-/** A change, or a part of the request that is already fulfilled. */
+/** One step of a grant or revocation. `isNeeded` is false if the cluster already has its result. */
 export type GrantStep = { readonly isNeeded: boolean } & (
   | { readonly kind: "role" }
   | { readonly kind: "user-role"; readonly role: string }
@@ -57,7 +60,7 @@ export interface GrantReport {
   readonly isAuthEnabled: boolean;
   readonly steps: readonly GrantStep[];
   readonly users: readonly { readonly user: string; readonly roles: readonly Role[] }[];
-  /** Includes users that the request does not name. */
+  /** All users with full access, including those that the request does not name. */
   readonly fullAccess: readonly FullAccess[];
 }
 
@@ -76,19 +79,19 @@ export async function changePermissions(
   const { name, kind, password } = request;
   const { member, value: before } = await client.hedged((peer) => readUser(peer, name), { signal });
 
-  if (kind === "revoke" && !before.isUser && !before.isRole) {
+  if (kind === "revoke" && !before.userExists && !before.roleExists) {
     throw new ExternalError(`user ${name} not found`, {
       remedy: `to list all users, run ${quotedCommand("grant")}`,
     });
   }
   const isTls = member.endpoint.url.startsWith("https:");
-  if (kind === "grant" && !before.isUser && password === undefined && !isTls) {
+  if (kind === "grant" && !before.userExists && password === undefined && !isTls) {
     throw new UsageError(`the cluster does not use TLS, so ${name} needs a password to log in`, {
       remedy: "use --password-file FILE, or - for standard input",
     });
   }
-  if (kind === "grant" && before.isRole && request.isRoot !== true) await refuseSharedRole(member, name);
-  if (kind === "grant" && before.isUser) await checkPassword(member, before, request, signal);
+  if (kind === "grant" && before.roleExists && request.isRoot !== true) await refuseSharedRole(member, name);
+  if (kind === "grant" && before.userExists) await checkPassword(member, before, request, signal);
 
   const steps = planSteps(before, request);
   for (const step of steps) {
@@ -98,7 +101,10 @@ export async function changePermissions(
   return { ...(await readReport(member, await readNames(member), name)), steps };
 }
 
-/** Before authentication was enabled, any client could create the role for itself. */
+/**
+ * Throws if a user of a different name has the role, and so would also get the access. Before authentication was
+ * enabled, any client could create the role for itself.
+ */
 async function refuseSharedRole(member: MemberClient, role: string): Promise<void> {
   const others = (await readNames(member)).users.filter((user) => user !== role);
   const roles = await Promise.all(others.map((user) => rolesOf(member, user)));
@@ -114,7 +120,10 @@ async function refuseSharedRole(member: MemberClient, role: string): Promise<voi
   );
 }
 
-/** While authentication is off, any client can set a password, and no login can test it. */
+/**
+ * Throws if the request's password cannot be added to an existing user, or if the user's current password cannot be
+ * trusted. While authentication is off, any client can set a password, and no login can test it.
+ */
 async function checkPassword(
   member: MemberClient,
   { isAuthEnabled, roles }: UserState,
@@ -138,7 +147,10 @@ async function checkPassword(
   }
 }
 
-/** Names from etcd can contain any character, and can look like options. */
+/**
+ * Returns an `etcdctl user` command for advice. It has quotes and `--`, because names from etcd can contain any
+ * character, and can look like options.
+ */
 export const userCommand = (verb: "delete" | "revoke-role", ...names: string[]): string =>
   `${commandFor("etcdctl")} user ${verb} -- ${names.map(quoteForShell).join(" ")}`;
 
@@ -165,7 +177,11 @@ export async function listPermissions(
   return (await client.hedged(read, { signal })).value;
 }
 
-/** @param name the only user to report. @default - all */
+/**
+ * Reads the roles and permissions of users.
+ *
+ * @param name the only user to report. @default - all
+ */
 async function readReport(member: MemberClient, names: AuthNames, name?: string): Promise<GrantReport> {
   const users = names.users
     .filter((user) => name === undefined || user === name)
@@ -178,12 +194,15 @@ async function readReport(member: MemberClient, names: AuthNames, name?: string)
   };
 }
 
-/** The prefix, if the range contains exactly the keys that start with it. Empty for all keys. */
+/** Returns the prefix whose keys the range covers exactly, or undefined if there is none. Empty means all keys. */
 export function prefixOf(range: KeyRange): Buffer | undefined {
   return [Buffer.alloc(0), range.key].find((prefix) => isSameRange(range, prefixRange(prefix)));
 }
 
-/** The options of the `grant` commands that give the access of these roles, with a placeholder for what is unknown. */
+/**
+ * Returns the `grant` options that recreate the access of these roles, one string per command. Unknown prefixes appear
+ * as `PREFIX`.
+ */
 export function grantOptionsFor(roles: readonly Role[]): string[] {
   if (roles.some(({ name }) => name === ROOT)) return ["--root"];
   const known = roles
@@ -198,11 +217,11 @@ export function grantOptionsFor(roles: readonly Role[]): string[] {
   return known.length > 0 ? known : ["--prefix PREFIX --read --write"];
 }
 
-/** A password is kept beside the client's key, where Git ignores it. */
+/** Returns the path of a client's password file. It is beside the client's key, where Git ignores it. */
 export const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.key$/, ".password");
 
 /**
- * The commands that create a user with a password.
+ * Returns the shell commands that create a user with a password.
  *
  * @param user `exists` is whether it exists without a password; `access` has the options of `grant`
  */
@@ -219,8 +238,9 @@ export function passwordCommands(
   return [...commands, `${commandFor("grant", AS_OPERATOR)} ${user} ${access} --password-file ${file}`];
 }
 
-const isSameRange = (a: KeyRange, b: KeyRange): boolean => a.key.equals(b.key) && endOf(a).equals(endOf(b));
-const endOf = ({ range_end }: KeyRange): Buffer => range_end ?? Buffer.alloc(0);
+const isSameRange = (a: KeyRange, b: KeyRange): boolean =>
+  a.key.equals(b.key) && rangeEndOf(a).equals(rangeEndOf(b));
+const rangeEndOf = ({ range_end }: KeyRange): Buffer => range_end ?? Buffer.alloc(0);
 
 interface AuthNames {
   readonly isAuthEnabled: boolean;
@@ -260,9 +280,9 @@ async function readPermissions(member: MemberClient, role: string): Promise<read
 
 interface UserState {
   readonly isAuthEnabled: boolean;
-  readonly isUser: boolean;
+  readonly userExists: boolean;
   /** Whether a role with the user's name exists. */
-  readonly isRole: boolean;
+  readonly roleExists: boolean;
   /** Roles of the user. */
   readonly roles: readonly Role[];
   /** Permissions of the role with the user's name, whether the user has this role or not. */
@@ -271,18 +291,21 @@ interface UserState {
 
 async function readUser(member: MemberClient, name: string): Promise<UserState> {
   const names = await readNames(member);
-  const isUser = names.users.includes(name);
-  const isRole = names.roles.includes(name);
+  const userExists = names.users.includes(name);
+  const roleExists = names.roles.includes(name);
   return {
     isAuthEnabled: names.isAuthEnabled,
-    isUser,
-    isRole,
-    roles: isUser ? await readRoles(member, names, name) : [],
-    permissions: isRole ? await readPermissions(member, name) : [],
+    userExists,
+    roleExists,
+    roles: userExists ? await readRoles(member, names, name) : [],
+    permissions: roleExists ? await readPermissions(member, name) : [],
   };
 }
 
-/** The order ensures that the user never has more permissions than requested, even if a step fails. */
+/**
+ * Returns the steps that fulfill the request. Their order ensures that the user never has more permissions than
+ * requested, even if a step fails.
+ */
 function planSteps(state: UserState, request: GrantRequest): GrantStep[] {
   const { name, kind, permissions, password, isRoot = false } = request;
   const changes = permissions.map((requested): GrantStep => {
@@ -298,23 +321,26 @@ function planSteps(state: UserState, request: GrantRequest): GrantStep[] {
   if (kind === "revoke") return changes;
 
   const role = isRoot ? ROOT : name;
-  const setsPassword = state.isUser && !state.isAuthEnabled && password !== undefined;
+  const setsPassword = state.userExists && !state.isAuthEnabled && password !== undefined;
   const steps: GrantStep[] = [];
   if (setsPassword) steps.push({ kind: "password", isNeeded: true, password });
-  if (!isRoot) steps.push({ kind: "role", isNeeded: !state.isRole });
+  if (!isRoot) steps.push({ kind: "role", isNeeded: !state.roleExists });
   steps.push(...changes);
-  if (!setsPassword) steps.push({ kind: "user", isNeeded: !state.isUser, password });
+  if (!setsPassword) steps.push({ kind: "user", isNeeded: !state.userExists, password });
   steps.push({ kind: "user-role", role, isNeeded: !state.roles.some((held) => held.name === role) });
   return steps;
 }
 
-/** etcd's name for an access that allows reading, writing or both. */
+/** Returns etcd's name for read, write, or read and write access. */
 export function permissionType({ canRead, canWrite }: Access): "Read" | "Write" | "Readwrite" {
   if (!canRead) return "Write";
   return canWrite ? "Readwrite" : "Read";
 }
 
-/** Other tools can create several permissions for the same keys, which add up. */
+/**
+ * Returns the combined access of all permissions for exactly this range. Other tools can create several permissions for
+ * the same keys, which add up.
+ */
 function accessTo(permissions: readonly Permission[], range: Permission): Access {
   const same = permissions.filter((permission) => isSameRange(permission, range));
   return {
@@ -323,7 +349,10 @@ function accessTo(permissions: readonly Permission[], range: Permission): Access
   };
 }
 
-/** One request at a time, because each change of users and roles invalidates the token of the client. */
+/**
+ * Applies one step to etcd. Steps must run one at a time, because each change of users and roles invalidates the token
+ * of the client.
+ */
 async function applyStep(member: MemberClient, name: string, step: GrantStep): Promise<unknown> {
   switch (step.kind) {
     case "role":

@@ -10,7 +10,7 @@ import type { ChangeOptions, CheckedSurvey, PhaseWork } from "./phase";
 /** What a run has changed, or in a dry run would change. */
 export interface Changes {
   readonly steps: readonly Step[];
-  /** Everything else that happens to the cluster or its machines, as lines of the plan. */
+  /** Lines of the plan for changes other than member steps, such as "take a backup". */
   readonly work: readonly string[];
   /** The certificates that are created or renewed. */
   readonly certificates: readonly string[];
@@ -35,9 +35,9 @@ export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: Ch
     steps.forEach((step) => io.onLine(survey.preparation.describe(step)));
   }
 
-  const hasNews =
+  const hasOtherOutput =
     notes.length > 0 || hasUnreachable(survey.clusterState) || (dryRun && certificates.length > 0);
-  if (isEmpty(changes) && !hasNews) io.onLine("no changes");
+  if (isEmpty(changes) && !hasOtherOutput) io.onLine("no changes");
 }
 
 /** Whether the cluster and its machines stay as they are. */

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
-import { membershipOf, unaskedMember, type ClusterState } from "../../changes/cluster-state";
+import { membershipOf, placeholderMember, type ClusterState } from "../../changes/cluster-state";
 import { describeStep, isCorrupt, planSteps, type Step } from "../../changes/compare";
 import { etcdApi, type EtcdApi } from "../../changes/etcd-api";
 import { LostDataError, StateChangedError } from "../../changes/machines";
 import type { Machines, StartOptions } from "../../changes/machines";
-import { askMembers, needsRoot } from "../../changes/membership";
+import { askMembers, rootRoleRemedy } from "../../changes/membership";
 import { WAIT_LONGER } from "../../changes/time-limit";
 import { isAboutUser, pause } from "../../client";
 import type { ListedMember } from "../../client/member-status";
@@ -44,7 +44,7 @@ export class AwsMachines implements Machines {
   private readonly deployed: ClusterOutputs["members"];
   private listed: readonly ListedMember[];
   private rows: readonly EndpointStatus[] = [];
-  /** Terraform runs once at a time, even if several members are repaired together. */
+  /** Queue of instance replacements. Only one Terraform may run, even if several members are repaired together. */
   private queue: Promise<unknown> = Promise.resolve();
   private replacementMs = TYPICAL_REPLACEMENT_MS;
 
@@ -56,7 +56,7 @@ export class AwsMachines implements Machines {
     this.etcd = etcdApi(() => options.access.connection, io);
     this.deployed = options.access.outputs.members;
     this.listed = this.deployed.map(({ name, peerUrl, endpoint }) => ({
-      ...unaskedMember(name, peerUrl),
+      ...placeholderMember(name, peerUrl),
       clientUrls: [endpoint],
     }));
   }
@@ -81,7 +81,7 @@ export class AwsMachines implements Machines {
     const rows = (this.rows = await status(this.options.access.connection));
     const denied = rows.find(({ problem }) => isAboutUser(problem?.kind))?.problem;
     if (denied !== undefined && rows.every((row) => row.status === undefined)) {
-      throw new ExternalError(denied.message, { remedy: needsRoot() });
+      throw new ExternalError(denied.message, { remedy: rootRoleRemedy() });
     }
 
     const endpoints = rows.flatMap((row) => (row.status === undefined ? [] : row.endpoint));
@@ -93,7 +93,7 @@ export class AwsMachines implements Machines {
     return { ...clusterState, ...membership };
   }
 
-  /** The cluster state without asking the members. */
+  /** Derives the cluster state from Terraform's plan, without asking the members. Assumes that there is a quorum. */
   assume(isRunning: (name: string) => boolean = () => true): ClusterState {
     const { wanted, leaving, learners } = this.planned;
     const deployed = (name: string) => this.deployed.find((member) => member.name === name);
@@ -126,7 +126,7 @@ export class AwsMachines implements Machines {
     };
   }
 
-  /** Corrupt members need a new instance, which moves the data of a removed member aside. */
+  /** Marks the corrupt members for replacement. A new instance moves the data of a removed member aside. */
   noteCorruption(clusterState: ClusterState): void {
     this.corrupt = clusterState.listed.flatMap((member) =>
       isCorrupt(member, clusterState) ? member.name : [],
@@ -184,7 +184,11 @@ export class AwsMachines implements Machines {
     });
   }
 
-  /** @returns false if the instance is up to date, or cannot be replaced safely now */
+  /**
+   * Replaces the instance of the step's member if it is outdated, after any replacements that are already queued.
+   *
+   * @returns false if the instance is up to date, or cannot be replaced safely now
+   */
   private replaceIfOutdated(step: Step): Promise<boolean> {
     const member = this.outdated.find(({ name }) => name === step.member);
     if (member === undefined) return Promise.resolve(false);
@@ -208,7 +212,8 @@ export class AwsMachines implements Machines {
     };
     if (!(await isSafe())) return false;
 
-    const [done, left] = [this.replaced.size, this.outdated.length];
+    const done = this.replaced.size;
+    const left = this.outdated.length;
     const minutes = Math.ceil((left * this.replacementMs) / 60_000);
     onLine(`${name}: replacing its instance (${done + 1} of ${done + left}, about ${minutes} min left)`);
 
@@ -225,7 +230,7 @@ export class AwsMachines implements Machines {
     return true;
   }
 
-  /** Whether stopping the member's instance takes nothing away that the quorum needs. */
+  /** Whether the member's instance can be stopped without endangering the quorum. */
   private canSpare({ member, kind }: Step, { hasQuorum, listed, actual }: ClusterState): boolean {
     const others = listed.filter(({ name, isLearner }) => name !== member && !isLearner);
     if (others.length === 0 || this.isStopped(member)) return true;
@@ -240,7 +245,11 @@ export class AwsMachines implements Machines {
     return !this.responds(member) || !listed.some(({ name }) => name === member);
   }
 
-  /** @param goal completes "until it …" */
+  /**
+   * Polls the cluster until `isReached` returns true, and prints what the member is waiting for. Throws on timeout.
+   *
+   * @param goal completes the message "waiting until it …"
+   */
   private async waitFor(
     name: string,
     goal: string,
@@ -271,7 +280,10 @@ export class AwsMachines implements Machines {
     }
   }
 
-  /** The members' disks cannot be read from here, so without a quorum, lost data is one of the possible causes. */
+  /**
+   * Creates the error for a member that did not become ready in time. Without a quorum, this is a `LostDataError`: the
+   * members' disks cannot be read from here, so lost data is a possible cause.
+   */
   private timeoutError(name: string, message: string, clusterState: ClusterState): ExternalError {
     const { hasQuorum, listed, wanted, actual } = clusterState;
     // Without a quorum, several members time out together, and share this remedy.
@@ -302,7 +314,10 @@ export class AwsMachines implements Machines {
     return new LostDataError(message, { remedy: lines.join("\n") });
   }
 
-  /** A learner rejects logins, and with them requests for its status. */
+  /**
+   * Whether the member answered the last status request. A learner's refusal counts as an answer, because a learner
+   * rejects logins, and with them requests for its status.
+   */
   private responds(name: string): boolean {
     const row = this.rowOf(name);
     return row?.status !== undefined || row?.problem?.kind === "learner";

@@ -45,7 +45,11 @@ export function stateOf(cluster: AwsCluster): StateLocation {
   return { ...bucket, readOutput };
 }
 
-/** @throws {ExternalError} if `aws.state` was added after a deploy, and the resources are still in the old file */
+/**
+ * Checks that no resources are left in the local state file when the state is configured to be in S3.
+ *
+ * @throws {ExternalError} if `aws.state` was added after a deploy, and the resources are still in the old file
+ */
 async function refuseUnmovedState(
   cluster: AwsCluster,
   file: StateLocation,
@@ -62,7 +66,10 @@ async function refuseUnmovedState(
   );
 }
 
-/** The names of the output and of all resources depend on the construct's path. */
+/**
+ * Returns the cluster's output in the user's own stack; undefined if it is not deployed. Throws if the construct was
+ * renamed or moved, because the names of the output and of all resources depend on its path.
+ */
 function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
   const expected = outputs[stack!.output]?.value;
   const clusters = Object.values(outputs).map((output) => parseOutputs(output?.value));
@@ -79,7 +86,7 @@ function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
  * Synthesizes the cluster's stack, unless the user's app has, and initializes Terraform for it.
  *
  * @param plannedFiles in a dry run, the certificates that a real run would have issued
- * @returns also the warnings of the synthesis
+ * @returns the stack, and the warnings of the synthesis
  * @throws {UsageError} if the user has selected a Terraform workspace
  * @throws {ExternalError} if Terraform is missing, fails or was interrupted
  */
@@ -111,7 +118,8 @@ export async function initStack(
   const terraform = new Terraform({ folder, env: { ...env, ...pluginCache() }, verbose, signal, onLine });
 
   // All runs, and `cdktf`, use the same provider versions.
-  const [lockFile, sharedLockFile] = [join(folder, LOCK_FILE), join(sharedFolder, LOCK_FILE)];
+  const lockFile = join(folder, LOCK_FILE);
+  const sharedLockFile = join(sharedFolder, LOCK_FILE);
   if (existsSync(sharedLockFile)) copyFileSync(sharedLockFile, lockFile);
   await terraform.init();
   if (existsSync(lockFile)) {
@@ -132,7 +140,11 @@ function removeRunFolder(folder: string, onLine: (line: string) => void): void {
   } else rmSync(folder, { recursive: true, force: true });
 }
 
-/** @throws {UsageError} if the stack would ignore or reject certificates that are valid by now */
+/**
+ * Initializes Terraform for a stack that the user's own app has synthesized.
+ *
+ * @throws {UsageError} if the stack was synthesized with missing or invalid certificates that are valid by now
+ */
 async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSession): Promise<Terraform> {
   const { verbose = false } = options;
   const { signal, onLine } = io;
@@ -155,8 +167,9 @@ async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSess
 }
 
 /**
- * Terraform also installs the providers of resources that are only in the state, and starts them for the plan. So
- * everyone who can change the state could run programs here.
+ * Checks that Terraform's lock file lists only the AWS provider. Terraform also installs the providers of resources
+ * that are only in the state, and starts them for the plan. So everyone who can change the state could run programs
+ * here.
  *
  * @throws {ExternalError} if the stack does not need one of the providers
  */
@@ -171,7 +184,7 @@ function checkProviders(lockFile: string, state: string): void {
   );
 }
 
-/** The plugin cache of `cdktf`. Without it, every run would download the providers. */
+/** Returns the variable that selects the plugin cache of `cdktf`. Without it, every run would download providers. */
 function pluginCache(): NodeJS.ProcessEnv {
   const { TF_PLUGIN_CACHE_DIR, CDKTF_DISABLE_PLUGIN_CACHE_ENV } = process.env;
   if (TF_PLUGIN_CACHE_DIR !== undefined || CDKTF_DISABLE_PLUGIN_CACHE_ENV !== undefined) return {};

@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { stackId, type AwsCluster } from "../../cluster/cluster";
-import { ExternalError, orUndefined } from "../../common/errors";
+import { ExternalError, tryOrUndefined } from "../../common/errors";
 import { ignoreInGit, makePrivateFolder } from "../../common/private-folder";
 import { PLANNED_FILES } from "../../constructs/resources/bucket-objects";
 import { AwsStack } from "./aws-stack";
 
 interface SynthesizedStack {
-  /** Folder that only contains the configuration. */
+  /** This run's own folder, with the synthesized configuration. */
   readonly folder: string;
   /** Folder to which `cdktf` synthesizes this stack. */
   readonly sharedFolder: string;
@@ -46,7 +46,7 @@ export async function synthesizeRun(
 
 /** Reads the optional `cdktf.json`. */
 function readProject(): { readonly output?: string; readonly context?: Record<string, unknown> } {
-  const text = orUndefined(() => readFileSync("cdktf.json", "utf8"));
+  const text = tryOrUndefined(() => readFileSync("cdktf.json", "utf8"));
   if (text === undefined) return {};
   try {
     const { output, context } = JSON.parse(text) as ReturnType<typeof readProject>;

@@ -6,7 +6,7 @@ import type { Io } from "../../project/io";
 import { readRemains, requireOutput } from "../../project/not-deployed";
 import { selectMembers } from "../../project/options";
 import { outputsFrom } from "../../project/outputs-file";
-import { renderMemberFiles, renderUserData } from "../../rendering/user-data";
+import { renderMemberFiles, renderUserData } from "../../rendering/member-files";
 import type { StateLocation } from "../../terraform/state";
 import type { Deployment, DeploymentTarget, LogRequest, MemberFile, OpenOptions } from "../target";
 import { consoleCommand } from "./deployed";

@@ -34,7 +34,8 @@ export class LocalBackupStore implements BackupStore {
     const names = existsSync(this.location) ? readdirSync(this.location) : [];
     return Promise.resolve(
       names.flatMap((name) => {
-        const [facts, id] = [parseBackupName(name), join(this.location, name)];
+        const facts = parseBackupName(name);
+        const id = join(this.location, name);
         const found = lstatSync(id, { throwIfNoEntry: false });
         if (facts === undefined || found?.isFile() !== true) return [];
         return [{ ...facts, id, sizeBytes: found.size }];
@@ -64,7 +65,7 @@ export class LocalBackupStore implements BackupStore {
   }
 }
 
-/** Does not follow links, and creates a new file. */
+/** Copies a file from the byte offset `start`. Fails if `from` is a symbolic link, or if `to` exists. */
 export async function copy(from: string, to: string, start = 0): Promise<void> {
   const fd = openSync(from, constants.O_RDONLY | constants.O_NOFOLLOW);
   await pipeline(createReadStream(from, { fd, start }), createWriteStream(to, { flags: "wx", mode: 0o600 }));

@@ -64,7 +64,7 @@ export class LocalDeployment implements Deployment {
     for (const warning of [plainHttpWarning(cluster), evenCountWarning(cluster)]) {
       if (warning !== undefined) onLine(`warning: ${warning}`);
     }
-    checkOwnFiles(cluster);
+    checkSuppliedTlsFiles(cluster);
 
     const { pkiFolder, client } = cluster.tls ?? {};
     const isPlainHttp = savedMembers.some(({ peerUrls }) => peerUrls[0]?.startsWith("http:"));
@@ -138,7 +138,7 @@ export class LocalDeployment implements Deployment {
     };
   }
 
-  /** The members read their certificates from `pki/`. */
+  /** Returns an installer that does nothing, because local members read their certificates directly from `pki/`. */
   certificates(): MemberCertificates {
     const { members } = this.options.deployed ?? this.cluster;
     return {
@@ -180,8 +180,11 @@ export class LocalDeployment implements Deployment {
   }
 }
 
-/** A wrong file would look like a new CA, for which all members restart together. etcd checks the rest. */
-function checkOwnFiles({ tls, members }: LocalCluster): void {
+/**
+ * Checks the TLS files that the user has supplied. A wrong file would look like a new CA, for which all members restart
+ * together. etcd checks the rest.
+ */
+function checkSuppliedTlsFiles({ tls, members }: LocalCluster): void {
   if (tls === undefined || tls.pkiFolder !== undefined) return;
   const files = members.flatMap(({ name }) => [tlsFilesOf(tls.client, name), tlsFilesOf(tls.peer, name)]);
   const [problem] = [...files, tls.operator].flatMap(({ caFile, certFile, keyFile }) =>

@@ -47,29 +47,36 @@ export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions):
   return found;
 }
 
-/** The etcd and etcdutl that restored members would run. */
+/** Finds the etcd that restored members would run, and the matching etcdutl. */
 export async function findLocalTools(
   cluster: LocalCluster,
   signal: AbortSignal,
 ): Promise<EtcdTools & FoundEtcd> {
   const current = currentEtcd(cluster, stateDirOf(cluster.name));
   // A restore replaces the data, so the release that wrote it does not limit the one in the definition.
-  const isKept = [undefined, current?.release].includes(cluster.etcd.release);
+  const keepsRelease = [undefined, current?.release].includes(cluster.etcd.release);
   const found = await findEtcd(cluster, {
-    current: isKept ? current : undefined,
+    current: keepsRelease ? current : undefined,
     signal,
     onProgress: printNotice,
   });
   return withEtcdutl(found, cluster.etcd, signal);
 }
 
-/** @throws UsageError if the members cannot change to this release next */
+/**
+ * Checks an upgrade or downgrade against the release that last used the members' data.
+ *
+ * @throws UsageError if the members cannot change to this release next
+ */
 function checkReleaseChange(current: CurrentEtcd | undefined, release: string): void {
   const refusal = current && releaseRefusal(current.dataRelease, release, current.running !== "none");
   if (refusal !== undefined) throw refusal;
 }
 
-/** If no release is pinned, the definition can only be checked against the etcd that was found. */
+/**
+ * Checks that this etcd release supports all settings in the definition. If no release is pinned, the definition can
+ * only be checked against the etcd that was found.
+ */
 function checkSettings(cluster: LocalCluster, release: string): void {
   const unknown = SETTING_KEYS.filter(
     (key) => cluster.etcd.settings[key] !== undefined && !isKnownTo(key, release),

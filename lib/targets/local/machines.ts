@@ -3,7 +3,7 @@ import { relative } from "node:path";
 import type { FoundEtcd } from "../../binaries/etcd-source";
 import {
   membershipOf,
-  unaskedMember,
+  placeholderMember,
   type ActualMember,
   type ClusterState,
 } from "../../changes/cluster-state";
@@ -36,9 +36,9 @@ import {
   dataReleaseOf,
   dataStateOf,
   hasData,
-  hasLog,
+  hasWal,
   wasReady,
-  logStartOf,
+  walHeaderOf,
   memberFolder,
   setDataAside,
 } from "./process/member-folder";
@@ -73,7 +73,7 @@ export class LocalMachines implements Machines {
     return clusterState;
   }
 
-  /** Like {@link observe}, but saves nothing. */
+  /** Returns the cluster state like {@link observe}, but does not save the member list. */
   async look(): Promise<ClusterState> {
     const { cluster, stateDir } = this;
     const running = runningMembers(stateDir);
@@ -130,7 +130,7 @@ export class LocalMachines implements Machines {
       started.some((member) => member.name === name) ||
       peers.some((entry) => entry.startsWith(`${name}=`) || entry.endsWith(`=${peerUrl}`));
     return actual.flatMap(({ name, peerUrl = this.memberNamed(name)?.peerUrl }) =>
-      peerUrl !== undefined && mayHaveVoted(name, peerUrl) ? unaskedMember(name, peerUrl) : [],
+      peerUrl !== undefined && mayHaveVoted(name, peerUrl) ? placeholderMember(name, peerUrl) : [],
     );
   }
 
@@ -138,7 +138,11 @@ export class LocalMachines implements Machines {
     return this.cluster.members.find((member) => member.name === name);
   }
 
-  /** @param readsLog only matters without a saved member list */
+  /**
+   * Reads the state of a member from its folder and its process.
+   *
+   * @param readsLog whether to search etcd's log for `wasReady`, which only matters without a saved member list
+   */
   private actualMember(name: string, readsLog: boolean): ActualMember {
     const folder = memberFolder(this.stateDir, name);
     const state = readRecord(folder);
@@ -154,10 +158,10 @@ export class LocalMachines implements Machines {
       peerUrl: data === "none" ? undefined : lastPeerUrl,
       isRunning,
       data,
-      settings: { ...settingsOf(variables, release), ...(isRunning ? ofProcess(state.record) : {}) },
+      settings: { ...settingsOf(variables, release), ...(isRunning ? processSettings(state.record) : {}) },
       dataRelease: release,
       dataDir: relative("", folder.dataDir),
-      dataId: logStartOf(folder),
+      dataId: walHeaderOf(folder),
       databaseBytes: statSync(databaseIn(folder.dataDir), { throwIfNoEntry: false })?.size,
       wasReady: readsLog && wasReady(folder),
       initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
@@ -168,7 +172,7 @@ export class LocalMachines implements Machines {
     const { etcd, release } = this.options.etcd;
     const variables = parseEnvFile(this.envFor(member), "etcd.env");
     const trust = trustOf(this.cluster.tls, member.name) ?? "";
-    return { ...settingsOf(variables, release), ...ofProcess({ etcd, trust }) };
+    return { ...settingsOf(variables, release), ...processSettings({ etcd, trust }) };
   }
 
   private envFor(member: Member, existingCluster?: string): string {
@@ -187,7 +191,7 @@ export class LocalMachines implements Machines {
     const folder = memberFolder(stateDir, name);
 
     // It may have voted, so it must not start without its data under the same ID.
-    if (kind !== "create" && kind !== "add" && !hasLog(folder)) {
+    if (kind !== "create" && kind !== "add" && !hasWal(folder)) {
       throw new ExternalError(`${name} has just lost its data`, { remedy: "run the same command again" });
     }
 
@@ -225,7 +229,7 @@ export class LocalMachines implements Machines {
     this.io.onLine(`${memberName}: moved its data to ${path}`);
   }
 
-  /** Saves what cannot be observed while the members are stopped, and the endpoints for the other commands. */
+  /** Saves the member list, which stopped members cannot report, and the endpoints for the other commands. */
   save(members: readonly ListedMember[], changes: Pick<LocalRecord, "trigger"> = {}): void {
     const { cluster, stateDir } = this;
     const last = readLocalRecord(stateDir);
@@ -263,11 +267,11 @@ export async function stopMembers(
   await stopLeaderLast(names, running.get(leader ?? ""), (some) => allDone(some.map(stop)));
 }
 
-/** If the project was moved, all paths are different. */
+/** Returns the project folder for which an env file was written. The project may have been moved since then. */
 const projectFolderIn = (variables: ReadonlyMap<string, string>): string =>
   (variables.get("ETCD_DATA_DIR") ?? "").split("/.cdktf-etcd/")[0]!;
 
-/** What a member has to be restarted for, in the words of the definition. */
+/** Returns the settings whose change requires a restart, named as in the definition. */
 function settingsOf(
   variables: ReadonlyMap<string, string>,
   release: string | undefined,
@@ -291,8 +295,8 @@ function settingsOf(
   };
 }
 
-/** What only a running process has loaded. */
-const ofProcess = ({ etcd, trust }: { etcd: string; trust: string }): Record<string, string> => ({
+/** Returns the settings that are only known for a running process: its binary, and the CAs that it has loaded. */
+const processSettings = ({ etcd, trust }: { etcd: string; trust: string }): Record<string, string> => ({
   "etcd binary": etcd,
   "CA certificates": trust,
 });

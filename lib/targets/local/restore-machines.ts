@@ -4,7 +4,7 @@ import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "
 import { createDataDir, restoreFlags, type Snapshot } from "../../backups/snapshot-file";
 import type { FoundEtcd } from "../../binaries/etcd-source";
 import type { EtcdTools } from "../../binaries/tools";
-import { unaskedMember } from "../../changes/cluster-state";
+import { placeholderMember } from "../../changes/cluster-state";
 import { allDone } from "../../changes/stop-all";
 import type { LocalCluster } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";
@@ -19,7 +19,7 @@ import type { OpenOptions } from "../target";
 import { copy, discardPrepared, preparedDirOf, writeRestore } from "./backups";
 import { findLocalTools } from "./find-etcd";
 import { LocalMachines, stopMembers } from "./machines";
-import { databaseIn, hasLog, logFilesOf, memberFolder, writeDataRelease } from "./process/member-folder";
+import { databaseIn, hasWal, walFilesOf, memberFolder, writeDataRelease } from "./process/member-folder";
 import { checkPorts } from "./process/ports";
 import { readRecords } from "./process/record";
 
@@ -43,7 +43,7 @@ export class LocalRestoreMachines implements RestoreMachines {
     return Math.max(0, ...files.filter(existsSync).map((file) => statSync(file).size));
   }
 
-  /** Includes former members. */
+  /** Names of all members that have a folder, including former members. */
   private get names(): string[] {
     return [...readRecords(this.stateDir).keys()];
   }
@@ -90,7 +90,7 @@ export class LocalRestoreMachines implements RestoreMachines {
       const file = databaseIn(folder.dataDir);
       const revision = parseRevision((await runProgram("bash", ["-c", script, file])).stdout);
       return {
-        state: stopStateOf(logFilesOf(folder)),
+        state: stopStateOf(walFilesOf(folder)),
         database: existsSync(file) ? { member, revision } : undefined,
       };
     });
@@ -113,12 +113,13 @@ export class LocalRestoreMachines implements RestoreMachines {
 
   async start({ token }: Restore, timeoutMs: number): Promise<void> {
     const { cluster, stateDir } = this;
-    const [machines, tools] = [await this.machines(), await this.tools()];
+    const machines = await this.machines();
+    const tools = await this.tools();
     const names = cluster.members.map(({ name }) => name);
     const prepared = (name: string): string => join(this.staging, token, name);
 
     const missing = names.filter(
-      (name) => !existsSync(prepared(name)) && !hasLog(memberFolder(stateDir, name)),
+      (name) => !existsSync(prepared(name)) && !hasWal(memberFolder(stateDir, name)),
     );
     if (missing.length > 0) throw new ExternalError(`the restored data of ${joinAnd(missing)} is missing`);
 
@@ -137,7 +138,7 @@ export class LocalRestoreMachines implements RestoreMachines {
       flushToDisk(folder.path);
     }
 
-    machines.save(cluster.members.map(({ name, peerUrl }) => unaskedMember(name, peerUrl)));
+    machines.save(cluster.members.map(({ name, peerUrl }) => placeholderMember(name, peerUrl)));
     await allDone(
       names.map((member) =>
         machines.start({ kind: "start", member, reason: "restored" }, { withAllOthers: true, timeoutMs }),

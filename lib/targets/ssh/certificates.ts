@@ -10,7 +10,7 @@ import { UPDATE_PKI } from "../../pki/advice";
 import { PLANES } from "../../pki/plan";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
 import { hashOf, isAcceptedBy, keepsTrust } from "../../project/trust";
-import { beginOf, endOf, endsSoon, lifetimeOf, namesOf } from "../../x509/facts";
+import { validFrom, expiresAt, expiresSoon, lifetimeOf, namesOf } from "../../x509/facts";
 import { isPemFile, readPemFile, tlsProblems } from "../../x509/files";
 import { certificatesIn } from "../../x509/pem";
 import type { MemberCertificates, OpenOptions } from "../target";
@@ -18,14 +18,21 @@ import type { Fleet } from "./fleet";
 import type { Host } from "./host";
 import { hasFile, wantedTrust } from "./installation";
 
-/** @throws {UsageError} if `pki/` has different CAs from the members, or older certificates */
+/**
+ * Checks `pki/` against the certificates on the machines.
+ *
+ * @throws {UsageError} if `pki/` has different CAs from the members, or older certificates
+ */
 export function checkPki(fleet: Fleet, options: OpenOptions, io: Progress, command = "this command"): void {
   // This comes first, because neither `pki init` nor --allow-downtime helps with an outdated folder.
   refuseOutdatedFolder(fleet.cluster, installedCertificates(fleet));
   checkCas(fleet, options, io, command);
 }
 
-/** New CAs lock out all clients. So they must come from `pki init`, not from a checkout without `pki/`. */
+/**
+ * Throws if `pki/` lacks the CAs that the members trust, or only warns if it has new CAs and downtime is allowed. New
+ * CAs lock out all clients, so they must come from `pki init`, not from a checkout without `pki/`.
+ */
 function checkCas(
   fleet: Fleet,
   { allowDowntime = false }: OpenOptions,
@@ -51,7 +58,10 @@ function checkCas(
   });
 }
 
-/** Includes members that are stopped, have lost their data, or are missing from an outdated definition. */
+/**
+ * Returns the certificates on the machines, including those of members that are stopped, have lost their data, or are
+ * missing from an outdated definition.
+ */
 function installedCertificates(fleet: Fleet): DeployedCertificate[] {
   const wanted = wantedTrust(fleet.cluster) ?? "";
   return fleet.own.flatMap((host) => {
@@ -72,16 +82,17 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
 export type Pair = ReturnType<typeof changedPairs>[number];
 
 /**
- * The certificates and keys of a member that differ between `pki/` and its machine.
+ * Returns the certificates and keys of a member that differ between `pki/` and its machine.
  *
- * @param members a pair is usable only if all of these have loaded its CA
+ * @param members the members that must have loaded a certificate's CA for the pair to be usable
  */
 export function changedPairs(fleet: Fleet, host: Host, name: string, members: readonly Host[]) {
   const layout = pkiLayout(fleet.cluster);
   return MEMBER_CERTIFICATES.flatMap(({ purpose, plane }) => {
     const caFile = layout[`${plane}Ca`].certFile;
     const { certFile, keyFile } = layout[purpose](name);
-    const [cert, key] = [readPemFile(certFile), readPemFile(keyFile)];
+    const cert = readPemFile(certFile);
+    const key = readPemFile(keyFile);
     const files = [cert, key]
       .filter(isPemFile)
       .map(({ path, content }) => [basename(path), String(content)] as const);
@@ -99,11 +110,14 @@ export function changedPairs(fleet: Fleet, host: Host, name: string, members: re
   });
 }
 
-/** Needs no restart, and changes no CA files. */
+/** Writes certificates and their keys to a machine. This needs no restart, and changes no CA files. */
 export const installPairs = (host: Host, pairs: readonly Pair[]): Promise<unknown> =>
   host.change(["put_tls", ...pairs.flatMap(({ files }) => files.flat())]);
 
-/** The members are those in the record, under the names that they have there: the definition may have been edited. */
+/**
+ * Checks `pki/`, and returns the members' names with a function that installs their renewed certificates. The members
+ * and names come from the record, because the definition may have been edited.
+ */
 export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progress): MemberCertificates {
   checkPki(fleet, options, io, quotedCommand("up"));
   const members = fleet.record.machines.flatMap(({ name, address }) => {
@@ -114,7 +128,8 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
   return {
     members: members.map(({ name }) => name),
     async install() {
-      const [installed, problems]: [string[], Diagnostic[]] = [[], []];
+      const installed: string[] = [];
+      const problems: Diagnostic[] = [];
       for (const { name, host } of members) {
         try {
           const pairs = renewedPairs(fleet, host, name);
@@ -132,7 +147,8 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
 }
 
 /**
- * @returns the certificates that are newer in `pki/`, and differ in nothing else
+ * Returns the certificates of a member that are newer in `pki/` than on its machine, and otherwise the same.
+ *
  * @throws {ExternalError} if the machine cannot be used, or only `up` can replace a certificate that is due
  */
 function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
@@ -145,7 +161,7 @@ function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
     const [theirs] = certificatesIn(Buffer.from(fleet.installedOn(host).certificates[purpose]));
     if (theirs === undefined) return false;
     if (ours !== undefined && isRenewal(ours, theirs, caFile)) return true;
-    if (!endsSoon(theirs, new Date())) return false;
+    if (!expiresSoon(theirs, new Date())) return false;
 
     throw new ExternalError(
       `${name}: its ${purpose} certificate is due, but ${certFile} has different names or a different lifetime, or cannot be used`,
@@ -155,9 +171,9 @@ function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
 }
 
 function isRenewal(next: X509Certificate, old: X509Certificate, caFile: string): boolean {
-  const endsWithCa = certificatesIn(readFileSync(caFile)).some((ca) => +endOf(ca) === +endOf(next));
+  const endsWithCa = certificatesIn(readFileSync(caFile)).some((ca) => +expiresAt(ca) === +expiresAt(next));
   return (
-    beginOf(next) >= beginOf(old) &&
+    validFrom(next) >= validFrom(old) &&
     (lifetimeOf(next) === lifetimeOf(old) || endsWithCa) &&
     next.subject === old.subject &&
     namesOf(next).toSorted().join() === namesOf(old).toSorted().join()

@@ -15,7 +15,10 @@ import { ExternalError } from "../../common/errors";
 import { findOnPath } from "../../common/run-program";
 import type { TunnelFailure } from "../../verification/options";
 
-/** Everything else comes from the user's configuration. A connection counts as lost after 20 s without a response. */
+/**
+ * Options of the master connection, which counts as lost after 20 s without a response. All other options come from the
+ * user's SSH configuration.
+ */
 const MASTER_OPTIONS = [
   "ControlMaster=yes",
   "ControlPersist=no",
@@ -28,13 +31,16 @@ const MASTER_OPTIONS = [
   "LogLevel=INFO",
 ];
 
-/** Random, so that a login script does not print it. */
+/** Prefix of the user ID in the output of the login. It is random, so that no login script prints it. */
 const USER_TAG = `@user-${randomUUID()}`;
 
-/** Ends with its input, so that the connection is closed even if this process is killed. */
+/**
+ * Remote command of the master connection: prints the user ID, and waits until its input ends. This closes the
+ * connection even if this process is killed.
+ */
 const MASTER_COMMAND = `sh -c 'echo ${USER_TAG} $(id -u); exec cat >/dev/null'`;
 
-/** Leaves room for the names of sockets: on macOS, their paths have at most 103 bytes. */
+/** Longest path of a temporary folder that leaves room for socket names. macOS limits socket paths to 103 bytes. */
 const MAX_TMPDIR_LENGTH = 60;
 
 const asOptions = (options: readonly string[]): string[] => options.flatMap((option) => ["-o", option]);
@@ -119,7 +125,7 @@ export class SshConnection {
     const user = await untilPrinted(master, new RegExp(`${USER_TAG} (\\d+)\n`), signal);
     this.failure = user === undefined ? this.explain() : undefined;
     this.isRoot = user?.[1] === "0";
-    master.once("exit", () => (this.failure ??= LOST));
+    master.once("exit", () => (this.failure ??= CONNECTION_LOST));
   }
 
   /** Writes a pinned host key to a file, and returns the options for prompts and host keys. */
@@ -153,7 +159,10 @@ export class SshConnection {
     return child;
   }
 
-  /** `ssh` cannot choose a free port, so it listens on a Unix socket. */
+  /**
+   * Forwards a free local port to this address, and sets {@link tunnel}. `ssh` cannot choose a free port, so it listens
+   * on a Unix socket, to which this process relays the connections.
+   */
   async openTunnel({ host, port }: Address): Promise<void> {
     if (this.server !== undefined) return;
     this.clientPort = port;
@@ -230,9 +239,12 @@ export class SshConnection {
   }
 }
 
-export const LOST = { message: "the SSH connection was lost", remedy: "run the same command again" } as const;
+export const CONNECTION_LOST = {
+  message: "the SSH connection was lost",
+  remedy: "run the same command again",
+} as const;
 
-/** @returns undefined if the program ends before it prints this */
+/** Waits until a program's output matches the pattern. Returns the match, or undefined if the program ends first. */
 export function untilPrinted(
   child: Child,
   pattern: RegExp,
@@ -248,7 +260,10 @@ export function untilPrinted(
   return Promise.race([printed, once(child, "close", { signal }).then(() => undefined)]);
 }
 
-/** Longer than a round trip to any continent. A wrong result only costs the detour through SSH. */
+/**
+ * Timeout for a direct connection, longer than a round trip to any continent. If it is too short, the only cost is the
+ * detour through SSH.
+ */
 const DIRECT_TIMEOUT_MS = 1000;
 
 /** Whether this computer can connect to the client port without SSH. */

@@ -34,7 +34,7 @@ import { SshRestore } from "./restore-machines";
 export class SshDeployment implements Deployment {
   readonly cancelRestore = () => NO_WORK;
   readonly savedMembers: ClusterState["listed"];
-  /** It can install etcd only after {@link preflight}, which finds the architectures. */
+  /** Carries out the steps. It can install etcd only after {@link preflight} has found the architectures. */
   private machines: SshMachines;
 
   constructor(
@@ -60,14 +60,14 @@ export class SshDeployment implements Deployment {
     return Promise.resolve(this.fleet.record.restore);
   }
 
-  async preflight(isRehearsal = false): Promise<void> {
+  async preflight(isDryRun = false): Promise<void> {
     const { fleet, options, io } = this;
     for (const warning of [plainHttpWarning(fleet.cluster), evenCountWarning(fleet.cluster)]) {
       if (warning !== undefined) io.onLine(`warning: ${warning}`);
     }
-    this.machines = new SshMachines(fleet, options, io, await preflight(fleet, io.onLine, isRehearsal));
+    this.machines = new SshMachines(fleet, options, io, await preflight(fleet, io.onLine, isDryRun));
     checkPki(fleet, options, io);
-    if (isRehearsal) await this.machines.downloadEtcd();
+    if (isDryRun) await this.machines.downloadEtcd();
   }
 
   async survey({ plannedCertificates }: SurveyRequest): Promise<Survey> {
@@ -124,7 +124,7 @@ export class SshDeployment implements Deployment {
   }
 
   /**
-   * The lines of the plan for changed files that no step mentions.
+   * Returns the lines of the plan for changed files that no step mentions.
    *
    * @param waiting the members whose steps are left for a later run
    */
@@ -134,7 +134,8 @@ export class SshDeployment implements Deployment {
       const installed = fleet.installedOn(host);
       if (waiting.includes(host.label)) {
         const isRenewed = machines.renewals.some(([renewed]) => renewed === host);
-        const getsCertificates = isRenewed || (installed.isRunning && installation.isPlanned(planned));
+        const getsCertificates =
+          isRenewed || (installed.isRunning && installation.hasPlannedCertificate(planned));
         return getsCertificates ? `${host.label}: update its certificates without a restart` : [];
       }
 
@@ -202,7 +203,7 @@ export class SshDeployment implements Deployment {
         onLine(`kept the backups in ${backups.location}`);
       }
 
-      if (deleteData && unusable(fleet.wanted).length === 0) fleet.forget();
+      if (deleteData && unusable(fleet.wanted).length === 0) fleet.deleteLocalRecord();
       if (problems.length > 0) {
         throw new ExternalError(`skipped ${counted(problems.length, "machine")}\n${problemTable(problems)}`);
       }
@@ -228,7 +229,10 @@ function describeCleanUp(fleet: Fleet, host: Host): string {
   return `${host.label}: forget ${host.machine.address}, ${reason}`;
 }
 
-/** `up` would take them for members that were added by hand, and forget their machines. */
+/**
+ * Throws if etcd lists a member whose machine is in {@link Fleet.unconfirmed}. `up` would treat that member as added by
+ * hand, and drop its machine from the record.
+ */
 function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: ClusterState): void {
   const names = unconfirmed
     .filter(({ address }) => listed.some(({ peerUrls }) => peerUrls[0]?.includes(`//${urlHost(address)}:`)))

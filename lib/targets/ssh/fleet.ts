@@ -20,7 +20,7 @@ import { chooseRecord, emptyRecord, parseRecord, recordSchema, type SshRecord } 
 import { sudoPassword } from "./sudo-password";
 
 interface FleetOptions extends Progress {
-  /** For runs that do not change the members. @default false */
+  /** Whether to skip locking the machines, for runs that do not change the members. @default false */
   readonly withoutLock?: boolean | undefined;
 }
 
@@ -31,7 +31,10 @@ export class Fleet {
   /** Names of the members before this run. */
   previousNames: readonly string[] = [];
   record: SshRecord;
-  /** Machines outside the definition that only one member names. No command connects to them. */
+  /**
+   * Machines outside the definition that neither the local record nor a majority of the machines' records confirms. No
+   * command connects to them.
+   */
   unconfirmed: readonly SshMachine[] = [];
   private readonly locks: Held[] = [];
   private readonly broken = new Set<Host>();
@@ -86,12 +89,12 @@ export class Fleet {
     return this.hosts.filter((host) => this.isOwn(host));
   }
 
-  /** Those of {@link own} on which etcd was running at the last {@link inspect}. */
+  /** The cluster's hosts on which etcd was running at the last {@link inspect}. */
   get running(): Host[] {
     return this.own.filter((host) => this.installedOn(host).isRunning);
   }
 
-  /** The members in the definition whose machines do not respond, if the cluster is on any other machine. */
+  /** Existing members in the definition whose machines do not respond. Empty if no usable machine has the cluster. */
   get unreachable(): (UnreachableMember & { readonly host: Host })[] {
     return this.wanted.flatMap((host) => {
       const { unreachableCause: cause, command: check } = host.connection;
@@ -111,7 +114,10 @@ export class Fleet {
     return name === this.record.name && id === this.record.id;
   }
 
-  /** What was ignored in the records. An older record is normal, because a machine can miss a change. */
+  /**
+   * Warnings about ignored records and unconfirmed machines. An older record causes no warning, because a machine can
+   * miss a change.
+   */
   get warnings(): string[] {
     const { record } = this;
     const ignored = this.own.flatMap((host) => {
@@ -139,7 +145,7 @@ export class Fleet {
     return parseRecord(this.facts.get(host)?.["record"]);
   }
 
-  /** What the last {@link inspect} found. Machines that do not belong to the cluster count as empty. */
+  /** Returns what the last {@link inspect} found on a machine. Machines outside the cluster count as empty. */
   installedOn(host: Host): Installed {
     return parseInstalled(this.isOwn(host) ? this.facts.get(host)! : {}, this.cluster.dataDir);
   }
@@ -150,7 +156,10 @@ export class Fleet {
     await Promise.all(hosts.map(async (host) => this.facts.set(host, await host.run([call]))));
   }
 
-  /** Writes the record where it differs. This makes the machines in the definition part of the cluster. */
+  /**
+   * Saves the record locally, and on each machine whose copy differs. This makes the machines in the definition part of
+   * the cluster.
+   */
   async save(changes: Partial<Pick<SshRecord, "members" | "restore">> = {}): Promise<void> {
     const machines = this.hosts.map(({ machine }) => machine);
     const record = recordSchema.parse({
@@ -172,14 +181,17 @@ export class Fleet {
         if (host.connection.unreachableCause !== undefined || this.facts.get(host)?.["record"] === text) {
           return;
         }
-        await this.unlessBroken(host, host.change(["put", MACHINE.recordFile, "0644", text]));
+        await this.tolerateOnFormerHost(host, host.change(["put", MACHINE.recordFile, "0644", text]));
         this.facts.set(host, { ...this.facts.get(host), record: text });
       }),
     );
   }
 
-  /** Only warns if a change fails on a former machine: a full or broken disk may be why its member leaves. */
-  async unlessBroken<T>(host: Host, change: Promise<T>): Promise<T | undefined> {
+  /**
+   * Awaits a change, and only warns if it fails on a former machine: a full or broken disk may be why its member
+   * leaves.
+   */
+  async tolerateOnFormerHost<T>(host: Host, change: Promise<T>): Promise<T | undefined> {
     try {
       return await change;
     } catch (error) {
@@ -203,8 +215,8 @@ export class Fleet {
     this.facts.delete(host);
   }
 
-  /** Lets the next `up` create an empty cluster. */
-  forget(): void {
+  /** Deletes this computer's copy of the record, so that the next `up` can create an empty cluster. */
+  deleteLocalRecord(): void {
     rmSync(sshRecordFile(this.cluster.name), { force: true });
   }
 
@@ -231,7 +243,7 @@ export class Fleet {
     return hosts;
   }
 
-  /** The lock is on the machines, so that it also works without a quorum. */
+  /** Locks a machine against other runs. The lock is not in etcd, so that it works even without a quorum. */
   private async lock(host: Host, waitSeconds = 2): Promise<void> {
     try {
       host.lock = await host.hold(["lock", waitSeconds, RUN_NAME]);

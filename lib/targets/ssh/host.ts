@@ -11,9 +11,9 @@ import { singleQuoted } from "../../common/messages";
 import { dataPaths } from "../../rendering/machine-layout";
 import { renderTemplate } from "../../rendering/template";
 import type { TunnelFailure } from "../../verification/options";
-import { LOST, untilPrinted, type SshConnection } from "./connection";
+import { CONNECTION_LOST, untilPrinted, type SshConnection } from "./connection";
 
-/** A function of the partials of `templates/scripts/ssh-machine.bash.hbs`. */
+/** A shell function in the partials of `templates/scripts/ssh-machine.bash.hbs`. */
 type MachineFunction =
   | "begin"
   | "check_data_folder"
@@ -62,10 +62,10 @@ type BackupFunction =
 /** A shell function or a program, and its arguments. */
 export type Call = readonly [MachineFunction | BackupFunction | "rm" | "systemctl", ...(string | number)[]];
 
-/** What the functions have reported with `fact`. */
+/** The values that the shell functions on a machine have reported with `fact NAME VALUE`, by name. */
 export type Facts = Readonly<Partial<Record<string, string>>>;
 
-/** The entries of a fact that is a list. */
+/** Splits a value that a machine has reported into its non-empty lines. */
 export const lines = (fact = ""): string[] => fact.split("\n").filter((line) => line !== "");
 
 /** How long the lock of a run that has lost its connection blocks the next one. */
@@ -74,12 +74,12 @@ const HEARTBEAT_MS = 5000;
 const SSH_FAILED = 255;
 /** The exit code of `lock` if another run has the lock: `EX_TEMPFAIL` in sysexits.h. */
 const LOCKED = 75;
-const IS_ROOT = `@root-${randomUUID()}`;
-/** Starts each fact. It is never part of a command line, which other users of a machine could read. */
+const ROOT_MARKER = `@root-${randomUUID()}`;
+/** Random prefix of each fact in a machine's output. It is never in a command line, which other users could read. */
 const TAG = randomUUID();
 const WRONG_PASSWORD = /, try again\.?$/m;
 
-/** A function that runs on a machine until it is released. */
+/** Handle of a shell function that runs on a machine until it is released, such as a lock or a port listener. */
 export interface Held {
   readonly isHeld: () => boolean;
   readonly release: () => Promise<void>;
@@ -97,14 +97,18 @@ export class HostLockedError extends ExternalError {
 
 /** Runs commands as root on a machine. */
 export class Host {
-  /** If set, commands only run while it is held. */
+  /** This run's lock on the machine, if it has taken one. Once the lock is lost, no command starts. */
   lock: Held | undefined;
   /** The machine's IP addresses for the member's `address` and `clientAddress`, after the preflight. */
   resolved: ReadonlyMap<string, readonly string[]> = new Map();
   private sudoFailure: TunnelFailure | undefined;
   private password: string | undefined;
 
-  /** @param label the member's name, with the address if another machine has taken over that name */
+  /**
+   * Wraps the connection to a machine.
+   *
+   * @param label the member's name, with the address if another machine has taken over that name
+   */
   constructor(
     readonly label: string,
     readonly connection: SshConnection,
@@ -121,7 +125,11 @@ export class Host {
     return this.connection.failure ?? this.sudoFailure;
   }
 
-  /** @param askPassword resolves with undefined if there is no terminal */
+  /**
+   * Checks that commands can run as root, and asks for the sudo password if needed. Sets {@link failure} if not.
+   *
+   * @param askPassword resolves with undefined if there is no terminal
+   */
   async becomeRoot(askPassword: () => Promise<string | undefined>): Promise<void> {
     if (this.failure !== undefined || this.connection.isRoot) return;
 
@@ -145,6 +153,8 @@ export class Host {
   }
 
   /**
+   * Runs the calls in one root shell, and returns the values that they report.
+   *
    * @param inputFile local file for the standard input of the calls
    * @throws {ExternalError} if a call fails, or the connection is lost
    */
@@ -164,7 +174,7 @@ export class Host {
     return Object.fromEntries(facts.map(([, name = "", value = ""]) => [name, value]));
   }
 
-  /** Like {@link run}, for calls that must not be cut short. */
+  /** Runs calls like {@link run}, but the machine completes them even if the connection is lost. */
   change(...calls: readonly Call[]): Promise<Facts> {
     return this.run([["begin"], ...calls]);
   }
@@ -174,7 +184,7 @@ export class Host {
     return this.receive(["send", path, offsetBytes], file);
   }
 
-  /** Like {@link download}, for the data that a function sends. */
+  /** Saves the data that a shell function sends to a new local file that only its owner can read. */
   async receive(call: Call, file: string): Promise<void> {
     const { signal } = this;
     const child = this.start([call]);
@@ -185,7 +195,7 @@ export class Host {
   }
 
   /**
-   * The data that a function sends. Its input stays open for as long as the data is read.
+   * Yields the data that a shell function sends. The function's input stays open for as long as the data is read.
    *
    * @throws {ExternalError} if the machine cannot be used, or the call fails
    */
@@ -203,7 +213,7 @@ export class Host {
     }
   }
 
-  /** Starts a function that ends with `hold`. */
+  /** Starts a shell function that waits in `hold`, and keeps it alive with heartbeats until it is released. */
   async hold(call: Call): Promise<Held> {
     const child = this.start([call]);
     const stderr = text(child.stderr);
@@ -246,14 +256,14 @@ export class Host {
     return child;
   }
 
-  /** With `-k`, sudo always reads the password, so that it never reaches the shell. */
+  /** Starts bash as root on the machine. With `-k`, sudo always reads the password, so it never reaches bash. */
   private shell(): Child {
     const { connection, password } = this;
     if (connection.isRoot) return connection.spawn("bash -s");
     if (password === undefined) return connection.spawn("env LC_ALL=C sudo -k -n bash -s");
     // sudo-rs cannot read the password if the `env` of uutils starts it.
     const child = connection.spawn(
-      `sh -c 'LC_ALL=C sudo -k -S -p "" bash -c "echo ${IS_ROOT} >&2; exec bash -s"'`,
+      `sh -c 'LC_ALL=C sudo -k -S -p "" bash -c "echo ${ROOT_MARKER} >&2; exec bash -s"'`,
     );
     child.stdin.write(`${password}\n`);
     return child;
@@ -283,7 +293,7 @@ function delayInput(child: Child): void {
   let stderr = "";
   child.stderr.on("data", function check(part: Buffer) {
     stderr += part.toString();
-    if (stderr.includes(`${IS_ROOT}\n`)) input.pipe(stdin);
+    if (stderr.includes(`${ROOT_MARKER}\n`)) input.pipe(stdin);
     else if (WRONG_PASSWORD.test(stderr)) stdin.end();
     else return;
     child.stderr.off("data", check);
@@ -293,7 +303,7 @@ function delayInput(child: Child): void {
 const sshFailure = (stderr: string): TunnelFailure =>
   stderr.includes("Session open refused")
     ? { message: "sshd refused a session", remedy: "set MaxSessions to 10 in sshd_config" }
-    : LOST;
+    : CONNECTION_LOST;
 
 function sudoRemedy(stderr: string): string {
   if (WRONG_PASSWORD.test(stderr)) return "run the same command again, and enter the correct password";
@@ -302,7 +312,7 @@ function sudoRemedy(stderr: string): string {
   return `${onTerminal}let the user run all commands with sudo and NOPASSWD, or set ssh.user: root`;
 }
 
-/** Skips what login scripts print. */
+/** Yields the output after the marker `data follows`, and so skips what login scripts print. */
 async function* sentData(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
   const marker = `${TAG} data follows\0`;
   let head = Buffer.alloc(0);
@@ -315,16 +325,16 @@ async function* sentData(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
   }
 }
 
-/** tar ends with a line that does not name the cause. */
+/** Returns the last line of error output, but skips tar's closing line, which does not name the cause. */
 const lastLine = (output: string): string =>
   output
     .split(/[\r\n]+/)
-    .findLast((line) => line !== "" && line !== IS_ROOT && !line.startsWith("tar: Exiting")) ?? "";
+    .findLast((line) => line !== "" && line !== ROOT_MARKER && !line.startsWith("tar: Exiting")) ?? "";
 
-/** What a preflight check has found in the facts of a machine. */
+/** A problem that a preflight check has found on a machine. */
 export interface Problem extends Diagnostic {
-  /** etcd can run despite it. @default false */
+  /** Whether the problem is only reported, and does not stop the run. @default false */
   readonly isWarning?: boolean;
-  /** It reports an etcd that `up` has not installed. @default false */
+  /** Whether the problem is an existing etcd that `up` has not installed. @default false */
   readonly isOldEtcd?: boolean;
 }

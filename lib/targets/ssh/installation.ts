@@ -6,11 +6,11 @@ import type { Member, SshCluster } from "../../cluster/cluster";
 import { parseRelease, type Architecture } from "../../cluster/etcd-release";
 import { memberTlsFiles, pkiLayout, type MemberPurpose } from "../../cluster/pki-layout";
 import { namedSettings } from "../../cluster/settings/named";
-import { orUndefined } from "../../common/errors";
+import { tryOrUndefined } from "../../common/errors";
 import { trustInFiles } from "../../project/trust";
 import { dataPaths, MACHINE, type MachineFile } from "../../rendering/machine-layout";
 import { parseEnvFile } from "../../rendering/parse-env-file";
-import { renderSshFiles } from "../../rendering/user-data";
+import { renderSshFiles } from "../../rendering/member-files";
 import type { Call, Facts, Host } from "./host";
 
 const UNIT_FILE = "/etc/systemd/system/etcd.service";
@@ -30,7 +30,7 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
   readonly build: string | undefined;
   readonly databaseBytes: number;
   readonly trust: string | undefined;
-  /** In PEM format. */
+  /** The member's certificates, in PEM format. */
   readonly certificates: Readonly<Record<MemberPurpose, string>>;
   readonly isEnabled: boolean;
   readonly takesBackups: boolean;
@@ -38,11 +38,11 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
   readonly hasPreparedRestore: boolean;
   /** Token of the restore that has created the data. */
   readonly restoreToken: string | undefined;
-  /** Output of `sha256sum`. */
+  /** Checksums of the installed files, as printed by `sha256sum`. */
   readonly checksums: string;
 }
 
-/** @param facts those of `inspect` */
+/** Parses what the shell function `inspect` has reported about a machine. */
 export function parseInstalled(facts: Facts, dataFolder: string): Installed {
   const { unit = "", env = "", files = "", logStart = "", started, release, binary, trust } = facts;
   const variables = variablesIn(env);
@@ -85,13 +85,13 @@ function dataStateOf({ logs = "0", started }: Facts): Installed["data"] {
   return started === undefined ? "none" : "lost";
 }
 
-/** A line that was edited by hand must not hide the others. */
+/** Parses an env file, and skips invalid lines, so that one faulty manual edit does not hide the other variables. */
 function variablesIn(env: string): Map<string, string> {
-  const parse = (line: string) => orUndefined(() => [...parseEnvFile(line, MACHINE.envFile)]) ?? [];
+  const parse = (line: string) => tryOrUndefined(() => [...parseEnvFile(line, MACHINE.envFile)]) ?? [];
   return new Map(env.split("\n").flatMap(parse));
 }
 
-/** What a member has to be restarted for. */
+/** Returns the settings that require a restart of the member when they change. */
 function settingsOf(
   variables: ReadonlyMap<string, string>,
   build = "none none",
@@ -111,7 +111,7 @@ function settingsOf(
   };
 }
 
-/** Local files of the certificates that `pki` manages, by their names on the machine. */
+/** Returns a member's TLS files in `pki/` as pairs of the name on the machine and the local path. */
 export function tlsSources(cluster: SshCluster, memberName: string): [string, string][] {
   return cluster.tls?.pkiFolder === undefined ? [] : Object.entries(memberTlsFiles(cluster, memberName));
 }
@@ -155,7 +155,9 @@ export class Installation {
     return settingsOf(variables, this.build, wantedTrust(this.cluster), sha256(content(UNIT_FILE)));
   }
 
-  /** Installs everything while etcd is stopped. A new build must have been staged. */
+  /**
+   * Returns the calls that install everything. etcd must be stopped, and a new build must already be on the machine.
+   */
   install(installed: Installed, existingCluster?: string): Call[] {
     return [
       ["prepare"],
@@ -167,19 +169,19 @@ export class Installation {
   }
 
   /**
-   * What {@link refresh} would update.
+   * Returns what {@link refresh} would update, or undefined if the machine is up to date.
    *
    * @param planned in a dry run, the certificates that a real run would have issued; their files may not exist
    */
   outdated(installed: Installed, planned: readonly string[] = []): "certificates" | "files" | undefined {
-    if (this.isPlanned(planned) || this.writeTls(installed).length > 0) return "certificates";
+    if (this.hasPlannedCertificate(planned) || this.writeTls(installed).length > 0) return "certificates";
     const hasUnits =
       installed.isEnabled && installed.takesBackups === (this.cluster.etcd.backup !== undefined);
     const hasFiles = this.write(installed, this.refreshedFiles()).length === 0;
     return hasUnits && hasFiles && !installed.hasPreparedRestore ? undefined : "files";
   }
 
-  /** The line of the plan for a changed `copyCommand`. It omits the command, which may contain a secret. */
+  /** Returns the plan's line for a changed `copyCommand`. It omits the command, which may contain a secret. */
   copyCommandChange({ copyProgram }: Installed): string[] {
     const programs = [copyProgram, this.files().find(({ path }) => path === MACHINE.copyProgram)?.content];
     const [old, wanted] = programs.map((text = "") => /^COMMAND=(.*)^FOLDER=/ms.exec(text)?.[1]);
@@ -191,11 +193,11 @@ export class Installation {
     return [`${this.member.name}: ${verb} etcd.backup.copyCommand, which runs as root`];
   }
 
-  isPlanned(certificates: readonly string[]): boolean {
+  hasPlannedCertificate(certificates: readonly string[]): boolean {
     return tlsSources(this.cluster, this.member.name).some(([, file]) => certificates.includes(file));
   }
 
-  /** Installs what needs no restart. */
+  /** Returns the calls that install the certificates, files and units that need no restart. */
   refresh(installed: Installed): Call[] {
     return [
       ...this.writeTls(installed),
@@ -241,7 +243,7 @@ export class Installation {
     });
   }
 
-  /** etcd reads its settings only when it starts. */
+  /** Returns the member's files except the env file, which etcd reads only when it starts. */
   private refreshedFiles(): MachineFile[] {
     return this.files().filter(({ path }) => path !== MACHINE.envFile);
   }

@@ -33,7 +33,7 @@ import { clientUrlOf } from "./network";
 
 /** Exit code of `timeout`. */
 const TIMED_OUT = "124";
-/** A new member exits if it asks a follower that has not applied the new member list yet. */
+/** How often to try starting a new member, which exits if it asks a follower that still has the old member list. */
 const JOIN_ATTEMPTS = 3;
 const JOIN_RETRY_MS = 1000;
 
@@ -48,7 +48,7 @@ export class SshMachines implements Machines {
   private readonly emptied: readonly Host[];
   private hasQuorum = false;
 
-  /** @param architectures those of the machines on which it may install etcd */
+  /** Creates an {@link Installation} for each machine in `architectures`. etcd is installed only on those. */
   constructor(
     private readonly fleet: Fleet,
     private readonly options: OpenOptions,
@@ -86,7 +86,10 @@ export class SshMachines implements Machines {
     return this.fleet.running.map((host) => clientUrlOf(this.fleet.cluster, host));
   }
 
-  /** With authentication, members need users to take backups. The certificates of former members are still valid. */
+  /**
+   * The etcd users that members need for backups if authentication is on, and the users of former members. The latter
+   * must be removed, because their certificates are still valid.
+   */
   get users(): MemberUsers | undefined {
     const { cluster, previousNames } = this.fleet;
     const wanted = memberUsers(cluster, cluster.tls?.operator, cluster.members);
@@ -112,11 +115,11 @@ export class SshMachines implements Machines {
     // `start` and `setDataAside` stop the member in the same call, which survives a lost connection.
   }
 
-  /** Asks the members that were running when the machines were last inspected. Changes nothing. */
+  /** Reads the cluster's state from the members that were running at the last inspection. Changes nothing. */
   async clusterState(): Promise<ClusterState> {
     const { fleet } = this;
     const { running } = fleet;
-    await Promise.all(running.map((host) => this.findWay(host)));
+    await Promise.all(running.map((host) => this.ensureRoute(host)));
     if (running.length > 0) checkOperatorKey(fleet.cluster);
 
     const answer = await askMembers(this.endpoints, this.connection);
@@ -157,7 +160,7 @@ export class SshMachines implements Machines {
     };
   }
 
-  private async findWay(host: Host): Promise<void> {
+  private async ensureRoute(host: Host): Promise<void> {
     if (this.direct.has(host) || host.connection.tunnel !== undefined) return;
     const address = addressOf(clientUrlOf(this.fleet.cluster, host));
     if (await isDirectlyReachable(address)) this.direct.add(host);
@@ -165,8 +168,9 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * Names an entry after the machine at its address. It counts as started even if etcd has not published it: it may
-   * have voted, so it must not start without data again.
+   * Fills in the name and client URL of a listed member from the machine at its peer address. A member with data thus
+   * counts as started even if etcd has not published its name: it may have voted, so it must not start without data
+   * again.
    */
   private identify(member: ListedMember): ListedMember {
     const [peerUrl = ""] = member.peerUrls;
@@ -186,14 +190,14 @@ export class SshMachines implements Machines {
     );
   }
 
-  /** The machines that have yet to get the release of the definition. */
+  /** The machines to which the definition's etcd release still has to be copied. */
   get unstaged(): [Host, Installation][] {
     return [...this.installations].filter(
       ([host, { build }]) => this.fleet.installedOn(host).build !== build && !this.staged.has(host),
     );
   }
 
-  /** @returns the tarballs that the machines need, in the cache, by their checksums */
+  /** Downloads the tarballs that the machines need to the cache, and returns their paths by checksum. */
   async downloadEtcd(): Promise<Map<string, string>> {
     const { fleet, io, unstaged } = this;
     const { release, downloadBaseUrl } = fleet.cluster.etcd;
@@ -274,7 +278,7 @@ export class SshMachines implements Machines {
   /** Stops all members, so that they stay stopped after a reboot. */
   async stopAll(onStopped: (host: Host) => void): Promise<void> {
     const { fleet } = this;
-    await Promise.allSettled(fleet.running.map((host) => this.findWay(host)));
+    await Promise.allSettled(fleet.running.map((host) => this.ensureRoute(host)));
     const leader = this.hostAt(await findLeader(this.endpoints, this.connection));
     const stop = (host: Host): Promise<void> => fleet.stop(host).then(() => onStopped(host));
     await stopLeaderLast(fleet.own, leader, (some) => allDone(some.map(stop)));
@@ -283,11 +287,11 @@ export class SshMachines implements Machines {
   async setDataAside(memberName: string): Promise<void> {
     const host = this.fleet.own.find(({ label }) => label === memberName);
     if (host === undefined) return;
-    const { moved } = (await this.fleet.unlessBroken(host, host.change(["set_data_aside"]))) ?? {};
+    const { moved } = (await this.fleet.tolerateOnFormerHost(host, host.change(["set_data_aside"]))) ?? {};
     if (moved !== undefined) this.io.onLine(`${memberName}: stopped, and moved its data to ${moved}`);
   }
 
-  /** Needs no quorum, and brings it back if the certificates have expired. */
+  /** Installs new certificates on running members. This needs no quorum, so it also recovers from expired ones. */
   async renewCertificates(): Promise<void> {
     for (const [host, pairs] of this.renewals) {
       await installPairs(host, pairs);
@@ -308,7 +312,7 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * After the last step: installs what needs no restart, and cleans up former machines.
+   * Installs the files that need no restart, and cleans up former machines. Runs after the last step.
    *
    * @param waiting steps that remain. Their members keep their files, so that the next run sees the difference.
    */
@@ -327,7 +331,7 @@ export class SshMachines implements Machines {
     const gone = fleet.former.filter((host) => !fleet.isRecordedMember(host));
     const lost = gone.filter((host) => !fleet.isOwn(host));
     for (const host of gone.filter((machine) => fleet.isOwn(machine))) {
-      await fleet.unlessBroken(host, fleet.uninstall(host, "set_data_aside"));
+      await fleet.tolerateOnFormerHost(host, fleet.uninstall(host, "set_data_aside"));
       if (fleet.isOwn(host)) lost.push(host);
       else onLine(`${host.label}: uninstalled etcd, and kept its data in ${fleet.cluster.dataDir}`);
     }
@@ -345,7 +349,10 @@ export class SshMachines implements Machines {
     await fleet.save();
   }
 
-  /** Certificates are not revoked, and etcd cannot distinguish the old and the new one of a member. */
+  /**
+   * Warns that the keys on lost machines still give access. Certificates are not revoked, and etcd cannot distinguish a
+   * member's old certificate from its new one.
+   */
   private warnAboutKeys(lost: readonly Host[]): void {
     const { tls, members } = this.fleet.cluster;
     if (tls === undefined || lost.length === 0) return;

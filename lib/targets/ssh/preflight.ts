@@ -22,7 +22,7 @@ export interface HostProblem extends Problem {
 interface HostSurvey {
   readonly host: Host;
   readonly facts: Facts;
-  /** Bounds for how far its clock is ahead of this computer's. */
+  /** Lower bound for how far the machine's clock is ahead of this computer's. */
   readonly minAheadMs: number;
   readonly maxAheadMs: number;
 }
@@ -31,30 +31,33 @@ const ARCHITECTURES: Readonly<Record<string, Architecture>> = { x86_64: "amd64",
 /** The first version with `SystemCallFilter=@system-service`. */
 const OLDEST_SYSTEMD = 239;
 const MIB = 2 ** 20;
-/** Room for etcd's five log files of 64 MB and a small database, and for two releases. */
+/** Minimum free disk space: for five WAL files of 64 MB and a small database, and for two etcd releases. */
 const MIN_FREE_MIB = { data: 512, programs: 256 };
-/** What the kernel leaves of 512 MiB. */
+/** Minimum memory: what a machine with 512 MiB reports after the kernel has reserved its share. */
 const MIN_MEMORY_MIB = 400;
-/** https://etcd.io/docs/v3.6/faq/#what-does-the-etcd-warning-failed-to-send-out-heartbeat-on-time-mean */
+/**
+ * Latency of a synchronous write above which a disk is too slow for etcd.
+ * https://etcd.io/docs/v3.6/faq/#what-does-the-etcd-warning-failed-to-send-out-heartbeat-on-time-mean
+ */
 const SLOW_DISK_MS = 10;
 const DISK_WRITES = 20;
-/** etcd warns about more than this: "prober found high clock drift". */
+/** Maximum difference between the machines' clocks. Above it, etcd warns "prober found high clock drift". */
 const MAX_CLOCK_DIFFERENCE_MS = 1000;
-/** This computer dates certificates and backups, so its clock must also be close to those of the machines. */
+/** How far a machine's clock may be behind this computer's, which sets the dates of certificates and backups. */
 const MAX_CLOCK_BEHIND_MS = 30_000;
 
 /**
- * Checks the machines in the definition. What only degrades a member that already has data is a warning, so that it
- * does not prevent repairs.
+ * Checks the machines in the definition. If a member already has data, problems that only degrade it are warnings, so
+ * that they do not prevent repairs.
  *
- * @param isRehearsal whether an etcd that is already there is only a warning
+ * @param isDryRun if true, an existing etcd that `up` has not installed is only a warning
  * @returns the architecture of each machine
  * @throws {ExternalError} with a table of all problems
  */
 export async function preflight(
   fleet: Fleet,
   onLine: (line: string) => void,
-  isRehearsal = false,
+  isDryRun = false,
 ): Promise<Map<Host, Architecture>> {
   const { cluster, wanted } = fleet;
   const usable = wanted.filter(({ failure }) => failure === undefined);
@@ -63,7 +66,7 @@ export async function preflight(
 
   const problems = [
     ...unusable(wanted.filter((host) => !fleet.unreachable.some((member) => member.host === host))),
-    ...surveys.flatMap((survey) => hostProblems(fleet, survey, isNew(survey.host), isRehearsal)),
+    ...surveys.flatMap((survey) => hostProblems(fleet, survey, isNew(survey.host), isDryRun)),
     ...clockProblems(surveys).map((problem) => ({ ...problem, isWarning: !isNew(problem.host) })),
     ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),
   ].sort((a, b) => wanted.indexOf(a.host) - wanted.indexOf(b.host));
@@ -102,12 +105,12 @@ async function surveyHost(cluster: SshCluster, host: Host, isNew: boolean): Prom
   return { host, facts, minAheadMs: clockMs - Date.now(), maxAheadMs: clockMs + 1000 - sentAt };
 }
 
-function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isRehearsal: boolean): HostProblem[] {
+function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isDryRun: boolean): HostProblem[] {
   const { host, facts } = survey;
   const found = conflicts(fleet, host, facts);
   const hasConflict = found.some(({ isWarning }) => isWarning !== true);
-  // The advice for another etcd also covers its folder, but a rehearsal names all that is in the way.
-  const ofFolder = hasConflict && !isRehearsal ? [] : [...dataFolderProblems(fleet, host, facts, isNew)];
+  // The advice for another etcd also covers its folder, but a dry run names all that is in the way.
+  const ofFolder = hasConflict && !isDryRun ? [] : [...dataFolderProblems(fleet, host, facts, isNew)];
 
   const problems = [
     ...systemProblems(fleet.cluster, host, facts),
@@ -120,12 +123,15 @@ function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isRehear
   ];
 
   return problems.map((problem) => {
-    const isExpected = isRehearsal && problem.isOldEtcd === true;
+    const isExpected = isDryRun && problem.isOldEtcd === true;
     return { host, ...problem, ...(isExpected && { isWarning: true }) };
   });
 }
 
-/** The usual advice for a dead machine would create an empty cluster, or remove the machine that has replaced it. */
+/**
+ * Returns extra advice if all machines are unreachable, or if one is and the definition may be out of date. The usual
+ * advice would then create an empty cluster, or remove the machine that has replaced the dead one.
+ */
 function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefined {
   const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);
   if (dead.length === wanted.length && running.length === 0) {
@@ -208,7 +214,7 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
   }
 }
 
-/** From the facts of `check_backup_folder`. */
+/** Reports a backup folder that is a link, or that non-root users can change, as `check_backup_folder` found it. */
 function* backupFolderProblems(cluster: SshCluster, facts: Facts): Iterable<Problem> {
   const hasCopy = cluster.etcd.backup?.copyCommand !== undefined;
   const openFolder = facts[hasCopy ? "openCopyFolder" : "openFolder"];
@@ -291,7 +297,8 @@ function clockProblems(surveys: readonly HostSurvey[]): HostProblem[] {
   const remedy = "turn on time synchronization: `sudo timedatectl set-ntp true`";
 
   return surveys.flatMap(({ host, minAheadMs, maxAheadMs }) => {
-    const [aheadMs, behindMs] = [minAheadMs - best!.maxAheadMs, best!.minAheadMs - maxAheadMs];
+    const aheadMs = minAheadMs - best!.maxAheadMs;
+    const behindMs = best!.minAheadMs - maxAheadMs;
     const off = (ms: number, other: string): HostProblem[] => {
       const seconds = Math.round(Math.abs(ms) / 1000);
       const direction = ms > 0 ? "ahead of" : "behind";
@@ -305,7 +312,7 @@ function clockProblems(surveys: readonly HostSurvey[]): HostProblem[] {
   });
 }
 
-/** Tries the connections from and to new members. */
+/** Reports blocked peer ports, by trying the connections from and to new members. */
 async function firewallProblems(
   surveys: readonly HostSurvey[],
   isNew: (host: Host) => boolean,

@@ -1,12 +1,15 @@
-/** The record on the machines. Root on one of them can write anything into it, so one copy alone proves nothing. */
+/**
+ * The record: a file on every machine that describes the cluster. Root on a machine can write anything into its copy,
+ * so one copy alone proves nothing.
+ */
 import * as z from "zod";
 import { isDeepStrictEqual } from "node:util";
 import { parseBackupName, type Restore } from "../../backups/backup";
 import { memberAddress } from "../../cluster/addresses";
 import { quorum } from "../../cluster/cluster";
 import { CLUSTER_NAME, dataFolder, HOST_KEY, MEMBER_NAME, SSH_HOST } from "../../cluster/definition";
-import { orUndefined } from "../../common/errors";
-import { jsonIn } from "../../common/parse-json";
+import { tryOrUndefined } from "../../common/errors";
+import { tryParseJson } from "../../common/parse-json";
 
 const backupFile = z.string().refine((name) => parseBackupName(name) !== undefined);
 
@@ -16,7 +19,7 @@ const oldDatabase = z.object({
   revision: z.int().nonnegative().optional(),
 });
 
-/** Its texts become part of paths, shell commands and advice. */
+/** Schema of a recorded restore. It is strict, because its strings become part of paths, shell commands and advice. */
 const restoreSchema = z.object({
   backup: z
     .object({ id: backupFile, sizeBytes: z.int().nonnegative() })
@@ -35,7 +38,10 @@ const restoreSchema = z.object({
   firstUndo: backupFile.optional(),
 } satisfies Record<keyof Restore, z.ZodType>);
 
-/** Members that were added by hand can have any name and URL, so odd ones are replaced instead of refused. */
+/**
+ * Schema of a member's ID or name. Members that were added by hand can have any name and URL, so unusual values become
+ * `unknown` instead of being refused.
+ */
 const word = z
   .string()
   .regex(/^[\w.-]*$/)
@@ -51,20 +57,20 @@ const urls = z
 
 const identitySchema = z.object({
   name: z.string().regex(CLUSTER_NAME),
-  /** Distinguishes clusters of the same name. */
+  /** Random ID that distinguishes clusters of the same name. */
   id: z.uuid(),
 });
 
 /**
- * Marks a machine as part of a cluster, and has what `up` needs while etcd is stopped. Every machine has a copy, so
- * that any computer with the definition and `pki/` can change the cluster.
+ * Schema of the record, which marks a machine as part of a cluster, and has what `up` needs while etcd is stopped.
+ * Every machine has a copy, so that any computer with the definition and `pki/` can change the cluster.
  */
 export const recordSchema = identitySchema.extend({
-  /** Grows with each change. It is 0 if the record was never saved, or is invalid. */
+  /** Version number, which grows with each change. It is 0 if the record was never saved, or is invalid. */
   serial: z.number().nonnegative(),
   /** `etcd.dataDir`; unknown if the serial is 0. */
   dataDir: dataFolder.optional(),
-  /** Including those that are about to join or leave. */
+  /** The cluster's machines, including those that are about to join or leave. */
   machines: z.array(
     z.object({
       name: z.string().regex(MEMBER_NAME),
@@ -78,7 +84,7 @@ export const recordSchema = identitySchema.extend({
   members: z
     .array(z.object({ id: word, name: word, peerUrls: urls, clientUrls: urls, isLearner: z.boolean() }))
     .readonly(),
-  /** The latest one. */
+  /** The latest restore. */
   restore: restoreSchema.optional(),
 });
 export type SshRecord = z.infer<typeof recordSchema>;
@@ -91,10 +97,13 @@ export const emptyRecord = ({ name, id }: Pick<SshRecord, "name" | "id">): SshRe
   members: [],
 });
 
-/** @returns an empty record if only the name and the ID are valid, so that `up` can repair it */
+/**
+ * Parses a record, or returns undefined if it has no valid name and ID. If only the rest is invalid, returns an empty
+ * record, so that `up` can repair it.
+ */
 export function parseRecord(text = ""): SshRecord | undefined {
-  const value = jsonIn(text);
-  return orUndefined(() => recordSchema.safeParse(value).data ?? emptyRecord(identitySchema.parse(value)));
+  const value = tryParseJson(text);
+  return tryOrUndefined(() => recordSchema.safeParse(value).data ?? emptyRecord(identitySchema.parse(value)));
 }
 
 export interface ChosenRecord {

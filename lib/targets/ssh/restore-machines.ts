@@ -7,7 +7,7 @@ import {
   type RestoreMachines,
 } from "../../backups/backup";
 import { restoreFlags, type Snapshot } from "../../backups/snapshot-file";
-import { unaskedMember } from "../../changes/cluster-state";
+import { placeholderMember } from "../../changes/cluster-state";
 import { quotedCommand } from "../../common/advice";
 import { CdktfEtcdError, ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
@@ -17,7 +17,10 @@ import type { SshMachines } from "./machines";
 
 /** Restores members over SSH. The record of the restore is part of the cluster's record on every machine. */
 export class SshRestore implements RestoreMachines {
-  /** The fleet forgets former machines when the restore is done, but one may have the last writes. */
+  /**
+   * The machines that were usable when the restore began. The fleet drops former machines when the restore is done, but
+   * one of them may have the last writes.
+   */
   private readonly hosts: Fleet["hosts"];
 
   constructor(
@@ -111,7 +114,7 @@ export class SshRestore implements RestoreMachines {
       }),
     );
 
-    const members = fleet.cluster.members.map(({ name, peerUrl }) => unaskedMember(name, peerUrl));
+    const members = fleet.cluster.members.map(({ name, peerUrl }) => placeholderMember(name, peerUrl));
     await fleet.save({ members });
     await Promise.all(
       members.map(({ name: member }) =>

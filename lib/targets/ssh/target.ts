@@ -7,7 +7,7 @@ import { UsageError } from "../../common/errors";
 import { printNotice } from "../../common/print";
 import type { Io } from "../../project/io";
 import { selectMembers } from "../../project/options";
-import { renderSshFiles } from "../../rendering/user-data";
+import { renderSshFiles } from "../../rendering/member-files";
 import type { StateLocation } from "../../terraform/state";
 import type { Deployment, DeploymentTarget, LogRequest, MemberFile, MemberLog, OpenOptions } from "../target";
 import { SshBackupStore } from "./backups";

@@ -1,6 +1,6 @@
 import { settle } from "../../client";
-import { changeByRestore, hasDefinition } from "../../common/advice";
-import { getVersion } from "../../common/etcd-version";
+import { changeByRestoreAdvice, hasDefinition } from "../../common/advice";
+import { getVersion } from "../../common/version-probe";
 import { isLoopback, isPlainText } from "../addresses";
 import {
   checkAll,
@@ -21,7 +21,10 @@ import { tryAsPeer, type PeerPort } from "../probes/ports";
 import { probeTls } from "../probes/tls-handshake";
 import { readAuthEnabled } from "./authentication";
 
-/** Tries to connect without a valid certificate, and requests only etcd's version. */
+/**
+ * Checks that the client port rejects plain text and clients without a valid certificate. The attempts request only
+ * etcd's version.
+ */
 export const clientAccess: Check = {
   id: "client-access",
   title: "mutual TLS on the client port",
@@ -72,17 +75,20 @@ function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
   if (isLoopback(endpoint.serverName)) return passed("plain text on a loopback address");
   return warned(
     "plain text: traffic is not encrypted, and clients are not identified",
-    enableTls("--cert-file, --key-file, --client-cert-auth and --trusted-ca-file"),
+    enableTlsRemedy("--cert-file, --key-file, --client-cert-auth and --trusted-ca-file"),
   );
 }
 
-/** A cluster with a definition does not take etcd's flags. */
-const enableTls = (flags: string): string =>
+/** Returns the advice to enable TLS: through the cluster definition if there is one, otherwise with etcd's `flags`. */
+const enableTlsRemedy = (flags: string): string =>
   hasDefinition()
-    ? `Enable TLS. On AWS, this takes a new cluster. Elsewhere, ${changeByRestore("remove tls: false")}.`
+    ? `Enable TLS. On AWS, this takes a new cluster. Elsewhere, ${changeByRestoreAdvice("remove tls: false")}.`
     : `Enable TLS: set ${flags}.`;
 
-/** A client that can connect as a peer can write any data: users and roles do not apply to Raft. */
+/**
+ * Checks that the peer port rejects connections without a peer certificate. A client that can connect as a peer can
+ * write any data: users and roles do not apply to Raft.
+ */
 export const peerAccess: Check = {
   id: "peer-access",
   title: "mutual TLS on the peer port",
@@ -95,16 +101,18 @@ export const peerAccess: Check = {
 };
 
 async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Finding> {
-  const { url, host, unreached, tls } = port;
+  const { url, host, unreachableReason, tls } = port;
   // This is not a warning, because a firewall should block the peer port.
-  if (unreached !== undefined) return skipped(unreached);
+  if (unreachableReason !== undefined) return skipped(unreachableReason);
 
   if (isPlainText(url)) {
     if (isLoopback(host)) return passed("plain text on a loopback address");
     // This is only a warning, because the URL makes it obvious. An unprotected port with TLS is a failure.
     return warned(
       `${url} is plain text: anyone who can connect can write any data`,
-      enableTls("--peer-cert-file, --peer-key-file, --peer-client-cert-auth and --peer-trusted-ca-file"),
+      enableTlsRemedy(
+        "--peer-cert-file, --peer-key-file, --peer-client-cert-auth and --peer-trusted-ca-file",
+      ),
     );
   }
 

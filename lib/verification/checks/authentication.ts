@@ -39,13 +39,13 @@ import { permissionBypass } from "./releases";
 interface AuthenticationState {
   readonly member: CheckedMember;
   readonly status: StatusAnswer;
-  /** `undefined` if the member does not respond. */
+  /** Whether authentication is enabled; `undefined` if the member does not respond. */
   readonly enabled?: Answer<boolean>;
   /** Whether the user has the access that the checks need; `undefined` if that was not checked. */
   readonly allowed?: Answer<void> | undefined;
 }
 
-/** https://github.com/etcd-io/etcd/issues/21663 */
+/** The remedy for a user who may not read the status: https://github.com/etcd-io/etcd/issues/21663 */
 const STATUS_NEEDS_ROOT =
   "Use a user with the role root, or upgrade: 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11 report the status only to such users.";
 
@@ -76,7 +76,10 @@ export const authentication: Check = {
   },
 };
 
-/** It is not part of {@link authentication}, which always runs: a difference must not block `defrag`. */
+/**
+ * Checks that authentication is enabled or disabled as the definition says. This check is separate from
+ * {@link authentication}, which always runs: a difference must not block `defrag`.
+ */
 export const authSetting: Check = {
   id: "auth-setting",
   title: "authentication setting",
@@ -84,15 +87,15 @@ export const authSetting: Check = {
   run: (context) =>
     checkEach(context, async (member) => {
       const { auth, isRollPending = false } = context.expectation ?? {};
-      let isEnabled = await settle(readAuthEnabled(context, member));
+      let enabled = await settle(readAuthEnabled(context, member));
       // The member may not have applied the change yet.
-      if (isEnabled.ok && isEnabled.value !== auth) {
-        isEnabled = await settle(readAuthEnabled(context, member, { isLinearizable: true }));
+      if (enabled.ok && enabled.value !== auth) {
+        enabled = await settle(readAuthEnabled(context, member, { isLinearizable: true }));
       }
-      if (!isEnabled.ok) return unanswered(isEnabled.problem);
+      if (!enabled.ok) return unanswered(enabled.problem);
 
-      const state = isEnabled.value ? "enabled" : "not enabled";
-      if (isEnabled.value === auth) return passed(state);
+      const state = enabled.value ? "enabled" : "not enabled";
+      if (enabled.value === auth) return passed(state);
 
       const report = auth === true && !isRollPending ? permanentFailure : warned;
       const command = quotedCommand(isRollPending ? "roll" : "up");
@@ -118,7 +121,10 @@ async function probeMember(context: CheckContext, member: CheckedMember): Promis
 const problemsOf = (...answers: (Answer<unknown> | undefined)[]) =>
   answers.flatMap((answer) => (answer?.ok === false ? [answer.problem] : []));
 
-/** Learners reject most requests, and have the users of the other members. */
+/**
+ * Returns the finding for a failed request of a security check: skipped for a learner, otherwise unfinished. Learners
+ * reject most requests, and have the users of the other members.
+ */
 export const unanswered = ({ kind, message }: EndpointProblem): Finding =>
   kind === "learner" ? skipped(message) : unfinished(message);
 
@@ -129,7 +135,10 @@ function skippedFindings({ member: { endpoint }, enabled, allowed }: Authenticat
   return problem === undefined ? [] : [{ ...unanswered(problem), endpoint }];
 }
 
-/** Checks again with linearizable reads, because a member may lag behind. */
+/**
+ * Returns a failure if authentication is enabled on only some members. Confirms the difference with linearizable reads,
+ * because a member may lag behind.
+ */
 async function findDisagreement(
   context: CheckContext,
   known: readonly (AuthenticationState & { readonly isEnabled: boolean })[],
@@ -145,7 +154,8 @@ async function findDisagreement(
 
   const labelsWhere = (value: boolean): string[] =>
     again.flatMap(({ endpoint, enabled }) => (enabled.ok && enabled.value === value ? [endpoint.label] : []));
-  const [on, off] = [labelsWhere(true), labelsWhere(false)];
+  const on = labelsWhere(true);
+  const off = labelsWhere(false);
   const [problem] = problemsOf(...again.map(({ enabled }) => enabled));
   if (on.length === 0 || off.length === 0) return problem && unfinished(problem.message);
 
@@ -196,7 +206,10 @@ function accessFailure(
   );
 }
 
-/** The user cannot grant the access. With `auth: true`, the operator can, and root may have no password. */
+/**
+ * Returns advice for granting the user access to the keys that `verify` writes. The user cannot grant that access. With
+ * `auth: true`, the operator can, and root may have no password.
+ */
 function grantRemedy(context: CheckContext): string {
   const { expectation } = context;
   const args = `${quoteForShell(userLabel(context))} --prefix ${verificationPrefix} --read --write`;
@@ -205,7 +218,7 @@ function grantRemedy(context: CheckContext): string {
     : `With root's password in ETCDCTL_PASSWORD, run \`${commandFor("grant", { user: "root" })} ${args}\`.`;
 }
 
-/** One finding for all members that report the same. */
+/** Returns why members deny the user access. A reason that all responding members share becomes one finding. */
 function accessFailures(context: CheckContext, all: readonly AuthenticationState[]): Finding[] {
   const members = all.filter(({ enabled }) => enabled !== undefined);
   const found = members.flatMap((member) => accessFailure(context, member) ?? []);
@@ -214,7 +227,10 @@ function accessFailures(context: CheckContext, all: readonly AuthenticationState
   );
 }
 
-/** etcd counts the changes to users and roles. A member with another count may accept other users. */
+/**
+ * Returns a failure if the members differ in their auth revision, which counts the changes to users and roles. Such
+ * members may accept different users.
+ */
 async function differingRevisions(
   context: CheckContext,
   members: readonly AuthenticationState[],
@@ -222,10 +238,10 @@ async function differingRevisions(
   // These members are up to date, because the check of permissions was linearizable.
   const current = members.filter(({ allowed }) => allowed?.ok === true).map(({ member }) => member);
   const first = await Promise.all(current.map(({ metrics }) => metrics()));
-  if (revisions(current, first).size < 2) return [];
+  if (labelsByAuthRevision(current, first).size < 2) return [];
 
   const second = await Promise.all(current.map(({ endpoint }) => settle(memberMetrics(endpoint, context))));
-  const differing = revisions(current, second);
+  const differing = labelsByAuthRevision(current, second);
   if (differing.size < 2) return [];
 
   return [
@@ -236,8 +252,8 @@ async function differingRevisions(
   ];
 }
 
-/** Labels by revision, which etcd reports since 3.4.8. */
-function revisions(
+/** Groups the members' labels by their auth revision, which etcd reports since 3.4.8. */
+function labelsByAuthRevision(
   members: readonly CheckedMember[],
   answers: readonly Answer<Metrics>[],
 ): Map<string, string[]> {
@@ -249,7 +265,7 @@ function revisions(
   return groupLabels(reported, ({ revision }) => revision);
 }
 
-/** Known issues of these releases with authentication. */
+/** Warns about known permission bypasses in the releases that these members run. */
 function knownIssues(members: readonly AuthenticationState[]): Finding[] {
   const versions = new Set(members.flatMap(({ status }) => (status.ok ? [status.value.version] : [])));
   return [...versions].flatMap(permissionBypass);
@@ -293,7 +309,10 @@ export async function readAuthEnabled(
   throw answer.problem;
 }
 
-/** `AuthStatus` goes through the Raft log, where it makes members before 3.5 panic, even those that are down now. */
+/**
+ * Whether all members are known to run 3.5 or later, so that `AuthStatus` is safe to call. The request goes through the
+ * Raft log, where it makes members before 3.5 panic, even those that are down now.
+ */
 async function allSupportAuthStatus({ facts, expectation }: CheckContext): Promise<boolean> {
   // The member lists do not include joining members, so their versions are unknown.
   if ((expectation?.joining ?? []).length > 0) return false;

@@ -1,5 +1,13 @@
 import { trustOf, type Endpoint } from "../../client";
-import { endOf, endsSoon, isSignedByAny, issuerOf, keyOf, leftOf, subjectOf } from "../../x509/facts";
+import {
+  expiresAt,
+  expiresSoon,
+  isSignedByAny,
+  issuerOf,
+  keyOf,
+  timeUntilExpiry,
+  subjectOf,
+} from "../../x509/facts";
 import { missingUsages, type Requirements } from "../../x509/faults";
 import { certificatesIn } from "../../x509/pem";
 import { isPlainText } from "../addresses";
@@ -23,7 +31,7 @@ import { serverCertificateFaults } from "../probes/certificate-faults";
 import { gatewayStatus } from "../probes/member-http";
 import type { PeerPort } from "../probes/ports";
 import { probeTls, type TlsHandshake } from "../probes/tls-handshake";
-import { turnOffGateway } from "./gateway";
+import { turnOffGatewayRemedy } from "./gateway";
 
 export const serverCertificate: Check = {
   id: "server-certificate",
@@ -32,7 +40,7 @@ export const serverCertificate: Check = {
     members.every(({ endpoint }) => isPlainText(endpoint.url)) ? "plain text" : undefined,
   run: async (context) => [
     ...(await checkAll(context, (member) => checkServerCertificate(context, member))),
-    ...ownCertificate(context),
+    ...checkClientCertificateExpiry(context),
   ],
 };
 
@@ -58,8 +66,9 @@ async function checkServerCertificate(
 }
 
 /**
- * etcd's HTTP gateway connects to the member with the server certificate, so the member must accept it as a client
- * certificate: `grpcGatewayDial` in https://github.com/etcd-io/etcd/blob/main/server/embed/etcd.go
+ * Returns a failure if the server certificate does not work for etcd's HTTP gateway. The gateway connects to the member
+ * with the server certificate, so the member must accept it as a client certificate: `grpcGatewayDial` in
+ * https://github.com/etcd-io/etcd/blob/main/server/embed/etcd.go
  */
 async function gatewayFault(
   { chain: [certificate] }: TlsHandshake,
@@ -81,19 +90,19 @@ async function gatewayFault(
 
   return permanentFailure(
     `${missing ?? "is not accepted as a client certificate"}, so etcd's HTTP gateway cannot connect to the member`,
-    `Issue a new certificate for servers and clients, signed by the client CA. ${turnOffGateway(expectation)}`,
+    `Issue a new certificate for servers and clients, signed by the client CA. ${turnOffGatewayRemedy(expectation)}`,
   );
 }
 
-/** When the client certificate expires, all members refuse it at once. */
-function ownCertificate({ tls, expectation }: CheckContext, now = new Date()): Finding[] {
+/** Warns if our client certificate expires soon. When it does, all members refuse it at once. */
+function checkClientCertificateExpiry({ tls, expectation }: CheckContext, now = new Date()): Finding[] {
   const [certificate] = certificatesIn(tls?.cert);
-  if (certificate === undefined || !endsSoon(certificate, now)) return [];
+  if (certificate === undefined || !expiresSoon(certificate, now)) return [];
   // Members that require one refuse it, which is reported elsewhere.
-  if (endOf(certificate) <= now) return [];
+  if (expiresAt(certificate) <= now) return [];
   return [
     warned(
-      `the client certificate ("${subjectOf(certificate)}") expires in ${leftOf(certificate, now)}`,
+      `the client certificate ("${subjectOf(certificate)}") expires in ${timeUntilExpiry(certificate, now)}`,
       expectation?.certificateRemedies?.client ?? "Renew it.",
     ),
   ];
@@ -110,11 +119,11 @@ export const peerCertificate: Check = {
 
 function checkPeerCertificate(
   { tls, members, expectation }: CheckContext,
-  { url, host, unreached, tls: handshake }: PeerPort,
+  { url, host, unreachableReason, tls: handshake }: PeerPort,
   isOneOfSeveral: boolean,
 ): Finding[] {
   if (isPlainText(url)) return [notApplicable("plain text")];
-  if (unreached !== undefined) return [skipped(unreached)];
+  if (unreachableReason !== undefined) return [skipped(unreachableReason)];
 
   // A single member does not connect to itself.
   const mustBeClient = handshake.answer === "refused" && members.length > 1;
@@ -151,10 +160,10 @@ export function checkCertificate(
     return faults.map(({ message, remedy }) => permanentFailure(`${subject}${message}`, remedy));
   }
 
-  const details = `${leftOf(certificate, now)}, ${keyOf(certificate)}, issued by ${issuerOf(certificate)}`;
+  const details = `${timeUntilExpiry(certificate, now)}, ${keyOf(certificate)}, issued by ${issuerOf(certificate)}`;
   const remedy =
     requirements.remedies?.expired ?? "Replace the certificate file. etcd reloads it without a restart.";
-  return endsSoon(certificate, now)
+  return expiresSoon(certificate, now)
     ? [warned(`${subject}expires in ${details}`, remedy)]
     : [passed(`${subject}valid for ${details}`)];
 }

@@ -15,24 +15,30 @@ import {
 } from "../check";
 
 /**
- * OpenShift's limit for a warning: etcdDatabaseQuotaLowSpace in
+ * The share of the quota at which the check warns. This is OpenShift's limit: etcdDatabaseQuotaLowSpace in
  * https://github.com/openshift/cluster-etcd-operator/blob/master/jsonnet/custom.libsonnet
  */
 const warnAt = 0.75;
 /**
- * etcd's limit for a critical alert: etcdBackendQuotaLowSpace in
- * https://github.com/etcd-io/etcd/blob/main/contrib/mixin/mixin.libsonnet
+ * The share of the quota above which the check fails. This is etcd's limit for a critical alert:
+ * etcdBackendQuotaLowSpace in https://github.com/etcd-io/etcd/blob/main/contrib/mixin/mixin.libsonnet
  */
 const failAbove = 0.95;
 
-/** "8GiB is a suggested maximum size": https://etcd.io/docs/v3.5/dev-guide/limit/#storage-size-limit */
-const raiseQuota = (): string =>
+/**
+ * Returns the advice to raise the database quota. "8GiB is a suggested maximum size":
+ * https://etcd.io/docs/v3.5/dev-guide/limit/#storage-size-limit
+ */
+const raiseQuotaRemedy = (): string =>
   hasDefinition()
     ? `raise etcd.settings.quotaBackendBytes (recommended maximum: 8GiB; on AWS, a compressed backup must fit in 5 GiB) and run ${quotedCommand("up")}`
     : "raise etcd's --quota-backend-bytes (recommended maximum: 8 GiB)";
 
-/** A long history takes more than etcdctl's default timeout of 5 s. */
-const compact = (revision: bigint): string =>
+/**
+ * Returns the quoted command that compacts up to a revision. It sets a timeout, because a long history takes more than
+ * etcdctl's default of 5 s.
+ */
+const compactCommand = (revision: bigint): string =>
   quotedCommand(`etcdctl compact ${revision} --physical --command-timeout=10m`);
 
 export const databaseSize: Check = {
@@ -41,7 +47,7 @@ export const databaseSize: Check = {
   run: async (context) => {
     // All members get the same advice, because the history is compacted once for the cluster.
     const revision = latestRevision(respondingMembers(await context.facts));
-    const remedy = `Run ${compact(revision)}, then ${quotedCommand("defrag")}. If that is not enough, ${raiseQuota()}. At the quota, etcd refuses writes.`;
+    const remedy = `Run ${compactCommand(revision)}, then ${quotedCommand("defrag")}. If that is not enough, ${raiseQuotaRemedy()}. At the quota, etcd refuses writes.`;
     return checkEachByMetrics(context, (metrics, status) => {
       const quotaBytes = metrics.value("etcd_server_quota_backend_bytes");
       return skipIfFull(status) ?? checkSize(status.dbSizeBytes, quotaBytes, remedy);
@@ -52,7 +58,10 @@ export const databaseSize: Check = {
 export const latestRevision = (members: readonly { readonly status: MemberStatus }[]): bigint =>
   members.reduce((latest, { status: { revision } }) => (revision > latest ? revision : latest), 0n);
 
-/** etcd compares the allocated size with the quota, including free pages: `Available` in its storage/quota.go. */
+/**
+ * Checks the size of a database against its quota. etcd compares the allocated size with the quota, including free
+ * pages: `Available` in its storage/quota.go.
+ */
 export function checkSize(dbSizeBytes: number, quotaBytes: number | undefined, remedy?: string): Finding {
   const size = humanizeBytes(dbSizeBytes);
   if (quotaBytes === undefined) return skipped(`${size}, but the member does not report its quota`);
@@ -65,20 +74,21 @@ export function checkSize(dbSizeBytes: number, quotaBytes: number | undefined, r
   return passed(reason);
 }
 
-/** The fullest database of a cluster. */
+/** The worst case among the members' databases: the largest sizes and the smallest quota, with the latest revisions. */
 export interface FullDatabase {
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
-  /** `undefined` if unknown. */
+  /** The smallest quota of any member; `undefined` if unknown. */
   readonly quotaBytes: number | undefined;
   readonly revision: bigint;
-  /** `undefined` if unknown, or if nothing has been compacted. */
+  /** Revision of the last compaction; `undefined` if unknown, or if nothing has been compacted. */
   readonly compactRevision: bigint | undefined;
 }
 
 /**
- * What is left to do after the alarm NOSPACE: https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota. The quota
- * applies to the allocated size, which only shrinks when a member is defragmented.
+ * Returns the remaining steps to recover from the alarm NOSPACE:
+ * https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota. The quota applies to the allocated size, which only
+ * shrinks when a member is defragmented.
  */
 export function freeSpaceRemedy(database: FullDatabase): string {
   const { dbSizeBytes, dbSizeInUseBytes, quotaBytes, revision, compactRevision } = database;
@@ -88,14 +98,15 @@ export function freeSpaceRemedy(database: FullDatabase): string {
   const defragment = `${quotedCommand("defrag")}, then ${disarm}`;
 
   if (hasRoom(dbSizeBytes)) return `There is room again. Run ${disarm}`;
-  if (compactRevision !== revision) return `Run ${compact(revision)}, then ${defragment}`;
+  if (compactRevision !== revision) return `Run ${compactCommand(revision)}, then ${defragment}`;
   return hasRoom(dbSizeInUseBytes)
     ? `Run ${defragment}`
-    : `The keys alone fill the database: ${raiseQuota()}, or delete keys that you do not need. This check then still fails, and names the next step.`;
+    : `The keys alone fill the database: ${raiseQuotaRemedy()}, or delete keys that you do not need. This check then still fails, and names the next step.`;
 }
 
 /**
- * OpenShift's limits for automatic defragmentation: `maxFragmentedPercentage` and `minDefragBytes` (in MiB) in
+ * The free share and the database size from which fragmentation causes a warning. These are OpenShift's limits for
+ * automatic defragmentation: `maxFragmentedPercentage` and `minDefragBytes` (in MiB) in
  * https://github.com/openshift/cluster-etcd-operator/blob/master/pkg/operator/defragcontroller/defragcontroller.go
  */
 const warnAtFreePercent = 45;

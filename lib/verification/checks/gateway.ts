@@ -20,7 +20,10 @@ import { readAuthEnabled, unanswered } from "./authentication";
 const OR_SKIP = "To leave the gateway unchecked, use --skip gateway-access.";
 const RISK = "a client certificate without a common name gets the permissions of the member's user";
 
-/** Without `--client-cert-file`, which etcd has since 3.5, the gateway logs in with the server certificate. */
+/**
+ * Checks that etcd's HTTP gateway does not give clients without a password the permissions of the member's user.
+ * Without `--client-cert-file`, which etcd has since 3.5, the gateway logs in with the server certificate.
+ */
 export const gatewayAccess: Check = {
   id: "gateway-access",
   title: "HTTP gateway permissions",
@@ -34,20 +37,20 @@ export const gatewayAccess: Check = {
     ),
 };
 
-export const turnOffGateway = (expectation: CheckContext["expectation"]): string =>
+export const turnOffGatewayRemedy = (expectation: CheckContext["expectation"]): string =>
   expectation?.hasManagedPki === undefined
     ? "If no client needs the gateway, set --enable-grpc-gateway=false."
     : `If no client needs the gateway, set \`enableGrpcGateway: false\` in etcd.settings, and run ${quotedCommand("up")}.`;
 
 async function checkGateway(context: CheckContext, member: CheckedMember, version: string): Promise<Finding> {
   const { expectation, tls } = context;
-  const isEnabled = await settle(readAuthEnabled(context, member));
-  if (!isEnabled.ok) return unanswered(isEnabled.problem);
-  if (!isEnabled.value) return notApplicable("authentication is not enabled");
+  const enabled = await settle(readAuthEnabled(context, member));
+  if (!enabled.ok) return unanswered(enabled.problem);
+  if (!enabled.value) return notApplicable("authentication is not enabled");
   const status = await gatewayStatus(member.endpoint, context);
   if (status === undefined) return unfinished("no response over HTTP", `Check again. ${OR_SKIP}`);
   if (status === 404) return passed("the gateway is off");
-  const turnOff = turnOffGateway(expectation);
+  const turnOff = turnOffGatewayRemedy(expectation);
   if (version.startsWith("3.4.")) return warned(`with etcd 3.4, ${RISK}`, turnOff);
   if (expectation?.hasManagedPki === false) return warned(`with your own certificates, ${RISK}`, turnOff);
   const client = { ...tls, ...expectation?.gatewayClient?.() };

@@ -11,7 +11,7 @@ import {
   type Finding,
 } from "../check";
 
-const electLeader =
+const noLeaderRemedy =
   "Start the missing members. A leader needs the votes of more than half of the voting members.";
 
 /** Compares the leaders that the members report. */
@@ -31,7 +31,7 @@ export const oneLeader: Check = {
 
     const leaderless: Finding[] = members
       .filter(({ status }) => status.leaderId === undefined)
-      .map(({ endpoint }) => failed("has no leader", electLeader, endpoint));
+      .map(({ endpoint }) => failed("has no leader", noLeaderRemedy, endpoint));
     const followers = members.filter(({ status }) => status.leaderId !== undefined);
     const views = groupLabels(followers, ({ status }) => status.leaderId ?? "");
     if (views.size > 1) {

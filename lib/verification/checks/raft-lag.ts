@@ -12,20 +12,22 @@ import {
 } from "../check";
 
 /**
- * A member that is this far behind rejects requests: `maxGapBetweenApplyAndCommitIndex` in
+ * The lag, in Raft entries, at which a voting member fails the check. A member that is this far behind rejects
+ * requests: `maxGapBetweenApplyAndCommitIndex` in
  * https://github.com/etcd-io/etcd/blob/main/server/etcdserver/v3_server.go. A normal gap is tens of entries.
  */
 const failFromEntries = 5000n;
 /**
- * A follower receives the commit index with the next heartbeat, after at most 100 ms, and starts an election after 1 s
- * without one: https://etcd.io/docs/v3.5/tuning/#time-parameters
+ * The minimum time that a member gets to catch up. A follower receives the commit index with the next heartbeat, after
+ * at most 100 ms, and starts an election after 1 s without one: https://etcd.io/docs/v3.5/tuning/#time-parameters
  */
 const minWaitMs = 1000;
 const pollIntervalMs = 100;
 
 /**
- * While keys are written, the indexes of the members always differ slightly. Therefore a member that is behind gets one
- * call timeout to apply what the others had committed at the first look.
+ * Checks that every member has applied the committed Raft entries. While keys are written, the indexes of the members
+ * always differ slightly. Therefore a member that is behind gets one call timeout, at least 1 s, to apply what the
+ * others had committed when the check began.
  */
 export const raftLag: Check = {
   id: "raft-lag",
@@ -36,13 +38,13 @@ export const raftLag: Check = {
       const committed = statuses
         .filter(({ clusterId }) => clusterId === status.clusterId)
         .reduce((highest, { raftIndex }) => (raftIndex > highest ? raftIndex : highest), 0n);
-      return follow(context, member, status, committed);
+      return waitForCatchUp(context, member, status, committed);
     });
   },
 };
 
 /** Polls a member that lags behind until it has caught up or the time is up. */
-async function follow(
+async function waitForCatchUp(
   { callTimeoutMs, signal }: CheckContext,
   { client }: CheckedMember,
   first: MemberStatus,

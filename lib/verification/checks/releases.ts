@@ -1,6 +1,7 @@
 import type { MemberStatus } from "../../client/member-status";
 import {
   compareReleases,
+  LINE,
   minorVersion,
   newestPinned,
   OLDEST_SUPPORTED_RELEASE,
@@ -33,7 +34,9 @@ export const release: Check = {
   skip: ({ expectation }) => (expectation?.release === undefined ? "no release pinned" : undefined),
   run: checkTogether((members, { expectation }) => {
     const pinned = expectation?.release?.replace(/^v/, "") ?? "";
-    const wrong = members.filter(({ status }) => status.version !== pinned);
+    const isExpected = (version: string): boolean =>
+      LINE.test(pinned) ? version.startsWith(`${pinned}.`) : version === pinned;
+    const wrong = members.filter(({ status }) => !isExpected(status.version));
     if (wrong.length === 0) return [passed(pinned)];
 
     const [oldest] = members
@@ -49,12 +52,22 @@ export const release: Check = {
   }),
 };
 
-/** @param oldest the oldest release in the cluster */
+/**
+ * Returns advice for a member that runs `version` instead of the pinned release.
+ *
+ * @param oldest the oldest release in the cluster
+ */
 function adviceToInstall(pinned: string, version: string, oldest: string | undefined): string {
-  const advice = `Install ${pinned} and restart the member, one member at a time. Or pin ${version}.`;
-  if (oldest === undefined || parseRelease(pinned) === undefined) return advice;
+  const up = quotedCommand("up");
+  const advice = hasDefinition()
+    ? `Run ${up} to install ${pinned}. To keep ${version}, first set etcd.release to it.`
+    : `Install ${pinned} and restart the member, one member at a time. Or pin ${version}.`;
+  const isComparable = parseRelease(pinned) !== undefined || LINE.test(pinned);
+  if (oldest === undefined || !isComparable) return advice;
+
   if (compareReleases(minorVersion(pinned), minorVersion(oldest)) < 0) {
-    return `Pin ${version}: the older etcd ${pinned} cannot read its data.`;
+    const pin = hasDefinition() ? `Set etcd.release to ${version}, and run ${up}` : `Pin ${version}`;
+    return `${pin}: the older etcd ${pinned} cannot read its data.`;
   }
   return `${firstUpgrade(oldest, pinned)}${advice}`;
 }
@@ -82,14 +95,18 @@ export const knownReleases: Check = {
       .map((text): Finding => skipped(`${text} is not a release number`));
     if (running.length === 0) return unknown;
 
-    const findings = checkReleases(running, context.expectation?.release !== undefined);
+    const expected = context.expectation?.release;
+    const findings = checkReleases(running, expected !== undefined && !LINE.test(expected));
     const downgrade = unfinishedDowngrade(members);
     if (downgrade === undefined) return [...findings, ...unknown];
     return [downgrade, ...findings.filter(({ outcome }) => outcome !== "passed"), ...unknown];
   }),
 };
 
-/** etcd ends a downgrade by itself only when all members run the older version. */
+/**
+ * Returns a failure if a downgrade is still in progress. etcd ends a downgrade by itself only when all members run the
+ * older version.
+ */
 function unfinishedDowngrade(members: readonly { readonly status: MemberStatus }[]): Finding | undefined {
   const [target] = members.flatMap(({ status: { version, downgradeTarget = "" } }) => {
     const line = parseRelease(downgradeTarget) && minorVersion(downgradeTarget);
@@ -105,7 +122,7 @@ function unfinishedDowngrade(members: readonly { readonly status: MemberStatus }
   );
 }
 
-/** Checks a set of releases, without any request. */
+/** Reports mixed, unsupported, unsafe and pre-release versions among those that are running. Sends no request. */
 export function checkReleases(running: readonly Running[], isPinned: boolean): Finding[] {
   const findings = [
     ...mixedReleases(running, isPinned),
@@ -115,7 +132,10 @@ export function checkReleases(running: readonly Running[], isPinned: boolean): F
   return findings.length > 0 ? findings : [passed(details)];
 }
 
-/** During an upgrade, members may differ by one minor version: https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ */
+/**
+ * Reports a cluster whose members run different releases. During an upgrade, members may differ by one minor version:
+ * https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/
+ */
 function mixedReleases(running: readonly Running[], isPinned: boolean): Finding[] {
   const [oldest, newest] = [...running]
     .sort((a, b) => compareReleases(a.release, b.release) || Number(b.isPreRelease) - Number(a.isPreRelease))
@@ -123,7 +143,8 @@ function mixedReleases(running: readonly Running[], isPinned: boolean): Finding[
   if (oldest === undefined || newest === undefined) return [];
 
   const details = running.map(({ text, labels }) => `${joinAnd(labels)}: ${text}`).join("; ");
-  const [from, to] = [parseReleaseOrLine(oldest.release), parseReleaseOrLine(newest.release)];
+  const from = parseReleaseOrLine(oldest.release);
+  const to = parseReleaseOrLine(newest.release);
   if (from.major !== to.major || to.minor - from.minor > 1) {
     return [
       failed(
@@ -157,7 +178,10 @@ function problemsOf({ text, release: number, isPreRelease, labels }: Running, is
 const isWithin = (version: string, from: string, fixedIn: string): boolean =>
   compareReleases(version, from) >= 0 && compareReleases(version, fixedIn) < 0;
 
-/** The etcd project advises against these releases in production. */
+/**
+ * Creates the failure for etcd 3.5.0 to 3.5.2, which can lose writes. The etcd project advises against these releases
+ * in production.
+ */
 const losesWrites = (subject: string): Finding =>
   permanentFailure(
     `etcd ${subject} can lose confirmed writes on a member that is killed under load (https://github.com/etcd-io/etcd/blob/main/Documentation/postmortems/v3.5-data-inconsistency.md)`,
@@ -165,9 +189,10 @@ const losesWrites = (subject: string): Finding =>
   );
 
 /**
- * The releases of https://github.com/etcd-io/etcd/security/advisories/GHSA-xg4h-6gfc-h4m8. They include those of
- * CVE-2026-33343, CVE-2026-33413 and CVE-2026-44283. Before 3.5.36, the alarm NOSPACE also turns off the permissions
- * for deletes, users and roles: https://github.com/etcd-io/etcd/pull/22386
+ * The releases that let users bypass their permissions, according to
+ * https://github.com/etcd-io/etcd/security/advisories/GHSA-xg4h-6gfc-h4m8. They include those of CVE-2026-33343,
+ * CVE-2026-33413 and CVE-2026-44283. Before 3.5.36, the alarm NOSPACE also turns off the permissions for deletes, users
+ * and roles: https://github.com/etcd-io/etcd/pull/22386
  */
 const PERMISSION_BYPASS = [
   { from: "3.4.0", fixedIn: "3.5.36" },
@@ -188,10 +213,14 @@ export function permissionBypass(text: string): Finding[] {
   );
 }
 
-/** https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ */
+/** Advice that applies to every upgrade: https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/ */
 const UPGRADE_RULES = "Save a snapshot first, and upgrade one minor version and one member at a time";
 
-/** @returns undefined if the release is supported, or newer than the releases known here */
+/**
+ * Returns the message and the upgrade advice for a release that is no longer supported.
+ *
+ * @returns undefined if the release is supported, or newer than the releases known here
+ */
 export function endOfSupport(
   version: string,
 ): { readonly what: string; readonly remedy: string } | undefined {
@@ -210,7 +239,7 @@ export function upgradePath(version: string): string {
   return `Upgrade to ${[...releasesBetween(version, release), release].join(", then to ")}. ${UPGRADE_RULES}`;
 }
 
-/** Advice for members that cannot be upgraded directly, or an empty text. */
+/** Returns a sentence that names the intermediate releases of an upgrade; empty if the upgrade can be direct. */
 function firstUpgrade(from: string, to: string): string {
   const between = releasesBetween(from, to);
   if (between.length === 0) return "";

@@ -26,8 +26,9 @@ interface Hashed {
 }
 
 /**
- * The same check as etcd's own (`--experimental-corrupt-check-time`, server/etcdserver/corrupt.go): each member hashes
- * its keys at a revision that all members have.
+ * Checks that all voting members have the same data. This works like etcd's own check
+ * (`--experimental-corrupt-check-time`, server/etcdserver/corrupt.go): each member hashes its keys at a revision that
+ * all members have.
  */
 export const sameData: Check = {
   id: "same-data",
@@ -123,6 +124,8 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
 }
 
 /**
+ * Returns advice for repairing a cluster whose members have different data.
+ *
  * @param hasMajority whether most members have the same data; `undefined` if that is unknown
  * @param toRoll a member whose data differs, if an `up` without changes would not compare it
  */
@@ -136,16 +139,21 @@ export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string
 
   const command = quotedCommand(toRoll === undefined ? "up" : `roll ${toRoll}`);
   const repair = `Run ${command}. It replaces data that differs from the majority's, keeps the old copy, and disarms the alarm CORRUPT.`;
-  return hasMajority ? repair : `${repair} If no majority has the same data, run ${saveAndRestore()}`;
+  return hasMajority ? repair : `${repair} If no majority has the same data, run ${saveAndRestoreRemedy()}`;
 }
 
-/** @param isCostly whether backups do not compare the data, so that a new one could save the damage as regular */
+/**
+ * Returns the advice to restore a backup, for a cluster in which no majority has the same data.
+ *
+ * @param isCostly whether the database is too large for backups to compare the members' data, so that a regular backup
+ * could contain the damage
+ */
 export const noMajorityRemedy = (isCostly: boolean): string =>
   isCostly
     ? `Run ${quotedCommand("restore --from NAME")} with a backup from before the damage. Recent backups can contain it: see docs/recovery.md#corrupt-members.`
-    : `Run ${saveAndRestore()}`;
+    : `Run ${saveAndRestoreRemedy()}`;
 
-const saveAndRestore = (): string =>
+const saveAndRestoreRemedy = (): string =>
   `${quotedCommand("backup take")}, which saves each version of the data. Then run ${quotedCommand("restore")} for the latest regular backup, or add --from NAME for one of these versions.`;
 
 function severityOf(hashed: readonly Hashed[], remedy: string): Pick<Finding, "outcome" | "remedy"> {

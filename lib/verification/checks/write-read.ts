@@ -23,8 +23,9 @@ interface Written {
 }
 
 /**
- * Each member writes a key with a lease, and reports it to a watch. Then each member reads all keys. The reads are
- * linearizable, so that a member that lags behind does not return old data.
+ * Checks that writes, watches and reads work through every voting member. Each member writes a key with a lease, and
+ * reports it to a watch. Then each member reads all keys. The reads are linearizable, so that a member that lags behind
+ * does not return old data.
  */
 export const writeRead: Check = {
   id: "write-read",
@@ -61,7 +62,8 @@ async function writeAndWatch(
   const replies = new EventEmitter();
   // Without a listener for errors, the end of the stream would be an uncaught exception.
   replies.on("error", () => undefined);
-  const [created, event] = [once(replies, "created"), once(replies, "event")];
+  const created = once(replies, "created");
+  const event = once(replies, "event");
   // After a failure, nothing else waits for them.
   void Promise.allSettled([created, event]);
 

@@ -3,7 +3,7 @@ import type { Outcome } from "../check";
 import { groupBy, type Group } from "../group-by";
 import type { CheckReport, CheckResult, VerificationReport } from "../report";
 
-/** `cluster shop on AWS is healthy` */
+/** Returns the verdict as a phrase: `cluster shop on AWS is healthy`. */
 export function verdictOf({ verdict, clusterName, location = "" }: VerificationReport): string {
   const cluster = clusterName === undefined ? "the cluster" : `cluster ${clusterName} ${location}`.trim();
   return {
@@ -18,10 +18,15 @@ export function checksWith(checks: readonly CheckReport[], ...outcomes: readonly
   return outcomes.flatMap((selected) => checks.filter(({ outcome }) => outcome === selected));
 }
 
-/** `1 check failed, 2 warnings, 24 checks passed in 2.0 s`, with the skipped checks if none failed. */
+/**
+ * Summarizes the outcomes: `1 check failed, 2 warnings, 24 checks passed in 2.0 s`. Also names the skipped checks if
+ * none failed.
+ */
 export function countsOf({ checks, tookMs }: VerificationReport): string {
   const count = (outcome: Outcome): number => checksWith(checks, outcome).length;
-  const [failed, warned, passed] = [count("failed"), count("warned"), count("passed")];
+  const failed = count("failed");
+  const warned = count("warned");
+  const passed = count("passed");
 
   const counts: string[] = [];
   if (failed > 0) counts.push(`${counted(failed, "check")} failed`);
@@ -46,7 +51,9 @@ export function worstOutcome(outcomes: Iterable<Outcome>): Outcome {
 
 /** The same result for one or more members. */
 export interface ResultGroup {
-  /** `etcd-1 (http://…)`, `etcd-1, etcd-2 and etcd-3`; `undefined`: the cluster as a whole. */
+  /**
+   * The affected members: `etcd-1 (http://…)` or `etcd-1, etcd-2 and etcd-3`; `undefined` for the cluster as a whole.
+   */
   readonly subject: string | undefined;
   readonly reason: string;
   readonly remedy: string | undefined;

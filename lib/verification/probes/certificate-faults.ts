@@ -38,8 +38,8 @@ const ofServer: Readonly<Record<Fault["kind"], Omit<CertificateFault, "message">
 };
 
 /**
- * Why clients reject the certificate of a server, the most important reason first. The messages continue the name of
- * the certificate: `expired on …`.
+ * Why clients reject the certificate of a server, the most important reason first. Each message is meant to follow the
+ * name of the certificate: `expired on …`.
  */
 export function serverCertificateFaults(
   { chain, chainError }: Pick<TlsHandshake, "chain" | "chainError">,
@@ -90,6 +90,15 @@ export function clientCertificateFault(
       kind: `client-certificate-${fault.kind}`,
       message: `${given} ${fault.message}`,
       remedy: fault.kind === "expired" ? "Renew it." : checkClocks,
+    };
+  }
+
+  // Go sends this alert for a certificate that is not yet valid, too: `processCertsFromClient` in crypto/tls.
+  if (fault === undefined && alert?.endsWith("_CERTIFICATE_EXPIRED") === true) {
+    return {
+      kind: "client-certificate-refused",
+      message: `the member rejected ${given}: by the member's clock, it or its CA has expired or is not yet valid`,
+      remedy: "Check the clocks of the member and of the machine that issued the certificate, then renew it.",
     };
   }
 

@@ -13,7 +13,10 @@ import {
   type TlsOptions,
 } from "../../client";
 
-/** Far above any valid response: the metrics of a large member are about 200 kB. */
+/**
+ * The size limit for an HTTP response. It is far above any valid response: the metrics of a large member are about 200
+ * kB.
+ */
 const MAX_ANSWER_BYTES = 16 * 2 ** 20;
 
 export interface HttpOptions {
@@ -22,9 +25,9 @@ export interface HttpOptions {
 }
 
 /**
- * Sends an HTTP request to a member's client URL.
+ * Sends a GET request to a member's client URL, and returns the body.
  *
- * @throws EndpointProblem without a response with status 200 in time
+ * @throws EndpointProblem if no response with status 200 arrives in time
  */
 export async function httpGet(endpoint: Endpoint, path: string, options: HttpOptions): Promise<string> {
   try {
@@ -70,7 +73,11 @@ interface RawAnswer {
   readonly body: Buffer;
 }
 
-/** @param content is sent with POST. @default - GET */
+/**
+ * Sends an HTTP request to a member, and returns the response whatever its status.
+ *
+ * @param content the body of a POST request. @default - GET
+ */
 function ask(endpoint: Endpoint, path: string, options: HttpOptions, content?: string): Promise<RawAnswer> {
   const { url, address, serverName } = endpoint;
   return new Promise((resolve, reject) => {
@@ -80,7 +87,7 @@ function ask(endpoint: Endpoint, path: string, options: HttpOptions, content?: s
     const request = { ...address, method, path, headers, agent: false } as const;
     const isTls = url.startsWith("https:");
     const call = isTls
-      ? requestOverTls({ ...request, ...identity(serverName, options.tls) })
+      ? requestOverTls({ ...request, ...tlsRequestOptions(serverName, options.tls) })
       : requestPlainText(request);
 
     let isHttpAgreed = true;
@@ -116,7 +123,10 @@ function ask(endpoint: Endpoint, path: string, options: HttpOptions, content?: s
   });
 }
 
-function identity(serverName: string, tls: TlsOptions | undefined): RequestOptions & ConnectionOptions {
+function tlsRequestOptions(
+  serverName: string,
+  tls: TlsOptions | undefined,
+): RequestOptions & ConnectionOptions {
   return {
     // The server name must not be an address (RFC 6066, 3). The certificate is checked against the endpoint's host,
     // even through a tunnel.
@@ -139,7 +149,8 @@ const tooLong = (): EndpointProblem =>
   notServed("the response is too long", `more than ${MAX_ANSWER_BYTES} bytes`);
 
 /**
- * A port that only serves gRPC responds with HTTP/2, which Node's parser rejects. Over TLS, it rejects HTTP/1.1 (ALPN).
+ * Returns a problem if the error shows that the port does not speak HTTP/1.1. A port that only serves gRPC responds
+ * with HTTP/2, which Node's parser rejects. Over TLS, it rejects HTTP/1.1 (ALPN).
  */
 function protocolProblem(error: unknown): EndpointProblem | undefined {
   const { code = "", message } = error as NodeJS.ErrnoException;
@@ -149,7 +160,7 @@ function protocolProblem(error: unknown): EndpointProblem | undefined {
 
 const noHttp = (detail: string): EndpointProblem => notServed("the port does not speak HTTP/1.1", detail);
 
-/** Some of Node's errors have the cause only in their code. */
+/** Returns the error with its code in front of the message. Some of Node's errors have the cause only in their code. */
 function withCode(error: unknown): unknown {
   const { code } = error as NodeJS.ErrnoException;
   if (error instanceof EndpointProblem || !(error instanceof Error) || code === undefined) return error;

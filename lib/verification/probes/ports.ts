@@ -1,7 +1,7 @@
 import type { SecureContext } from "node:tls";
 import { addressOf, type Address, type Answer, type Endpoint, type TlsOptions } from "../../client";
 import type { ListedMember, StatusAnswer } from "../../client/member-status";
-import { getVersion, type VersionReply } from "../../common/etcd-version";
+import { getVersion, type VersionReply } from "../../common/version-probe";
 import { isSignedByAny } from "../../x509/facts";
 import { certificatesIn } from "../../x509/pem";
 import { isLoopback, isPlainText, isUnspecified } from "../addresses";
@@ -10,7 +10,7 @@ import type { HttpOptions } from "./member-http";
 import { NO_HANDSHAKE, probeTls, type TlsContexts, type TlsHandshake } from "./tls-handshake";
 
 export interface ProbeOptions extends HttpOptions {
-  /** Created from `tls`, for handshakes with and without the client certificate. */
+  /** The TLS contexts created from `tls`, for handshakes with and without the client certificate. */
   readonly tlsContexts: TlsContexts;
   /** Whether the members are in a private network, where a proxy or a firewall may be in the way. */
   readonly privateNetwork: boolean;
@@ -22,7 +22,7 @@ export interface ProbeOptions extends HttpOptions {
  */
 const PEER_CONNECT_TIMEOUT_MS = 1000;
 
-/** How an endpoint without a status responds to other requests. */
+/** How an endpoint whose status request failed responds to TLS handshakes and version requests. */
 export interface EndpointProbe {
   /** The handshake with the client certificate. It also shows whether the port accepts TCP connections. */
   readonly tls: TlsHandshake;
@@ -58,7 +58,7 @@ function probePeerTls(address: Address, options: ProbeOptions): Promise<TlsHands
   return probeTls({ address, serverName: address.host }, tlsContexts.peer(), callTimeoutMs, connectTimeoutMs);
 }
 
-/** Why this machine cannot reach a peer URL; `undefined` if it may. */
+/** Why this machine cannot reach a peer URL; `undefined` if it is worth trying. */
 function whyUnreachable({ address, serverName }: Endpoint, peerUrl: string): string | undefined {
   if (address.host !== serverName) return "the peer port is not reachable through the tunnel";
   // etcd also accepts Unix sockets and addresses with a zone.
@@ -79,12 +79,12 @@ export interface PeerPort {
   /** Host that the certificate must be valid for; empty if the port is not reachable from this machine. */
   readonly host: string;
   /** Why the port is not reachable from this machine. */
-  readonly unreached: string | undefined;
+  readonly unreachableReason: string | undefined;
   /** The handshake without a client certificate. */
   readonly tls: TlsHandshake;
 }
 
-/** How a peer port responds to the other connections that it should reject. */
+/** How a peer port responds to wrong certificates and to plain text, which it should reject. */
 interface PeerAnswers {
   /** The answer to a self-signed client certificate. */
   readonly toForeign: TlsHandshake["answer"];
@@ -108,22 +108,25 @@ export async function peerUrlsOf(
   return list.value.find(({ id }) => id === answer.value.memberId)?.peerUrls ?? [];
 }
 
-/** Never rejects. */
+/** Tries a TLS handshake without a client certificate at a peer URL, unless it is out of reach. Never rejects. */
 export async function probePeerPort(
   endpoint: Endpoint,
   url: string,
   options: ProbeOptions,
 ): Promise<PeerPort> {
   const why = whyUnreachable(endpoint, url);
-  if (why !== undefined) return { url, host: "", unreached: why, tls: NO_HANDSHAKE };
+  if (why !== undefined) return { url, host: "", unreachableReason: why, tls: NO_HANDSHAKE };
 
   const address = addressOf(url);
   const tls = await probePeerTls(address, options);
-  const unreached = tls.connected ? undefined : `${url} is not reachable from this machine`;
-  return { url, host: address.host, unreached, tls };
+  const unreachableReason = tls.connected ? undefined : `${url} is not reachable from this machine`;
+  return { url, host: address.host, unreachableReason, tls };
 }
 
-/** For a reachable port with TLS. etcd logs each of these attempts. Never rejects. */
+/**
+ * Connects to a reachable TLS peer port in ways that it should reject: with a self-signed certificate, in plain text,
+ * and with our client certificate if peers have a different CA. etcd logs each of these attempts. Never rejects.
+ */
 export async function tryAsPeer({ url, host }: PeerPort, options: ProbeOptions): Promise<PeerAnswers> {
   const { tlsContexts, callTimeoutMs } = options;
   const address = addressOf(url);

@@ -8,7 +8,7 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { secureContextOf, type Endpoint, type TlsOptions } from "../../client";
-import { watchForRejection } from "../../common/etcd-version";
+import { watchForRejection } from "../../common/version-probe";
 
 /** The result of a TLS handshake, in which any certificate of the server is accepted. */
 export interface TlsHandshake {
@@ -19,8 +19,8 @@ export interface TlsHandshake {
   /** OpenSSL's code if the chain is invalid; also `undefined` if the handshake failed before the check. */
   readonly chainError: string | undefined;
   /**
-   * Whether the server accepted our certificate, or no certificate. `refused`: it sent an alert or closed the
-   * connection. `undecided`: no result in time.
+   * Whether the server accepted the connection with the client certificate that we sent, if any. `refused`: it sent an
+   * alert or closed the connection. `undecided`: no result in time.
    */
   readonly answer: "accepted" | "refused" | "undecided";
   /** Node's code of the error that ended the connection; `undefined` if none did. */
@@ -103,7 +103,10 @@ export function probeTls(
   });
 }
 
-/** `getPeerX509Certificate` only works once (Node 20). */
+/**
+ * Returns the server's certificate, followed by its known issuers. Avoids `getPeerX509Certificate`, which only works
+ * once (Node 20).
+ */
 function chainOf(socket: TLSSocket): X509Certificate[] {
   const chain: X509Certificate[] = [];
   const seen = new Set<string>();
@@ -120,33 +123,37 @@ function chainOf(socket: TLSSocket): X509Certificate[] {
   return chain;
 }
 
-/** The contexts of our handshakes. */
+/** The TLS contexts with which the probes connect: with the user's client certificate, a self-signed one, or none. */
 export class TlsContexts {
   private readonly created: Partial<Record<"bare" | "foreign" | "peer", SecureContext>> = {};
 
-  /** @throws UsageError if the certificates or the key cannot be used */
+  /**
+   * Validates the TLS options, if there are any.
+   *
+   * @throws UsageError if the certificates or the key cannot be used
+   */
   constructor(readonly options: TlsOptions | undefined) {
     // Without options, there may be no endpoint with TLS, and reading all CAs takes time.
     if (options !== undefined) this.own();
   }
 
-  /** With the user's client certificate, if there is one. */
+  /** Returns the context with the user's client certificate, if there is one. */
   own(): SecureContext {
     return secureContextOf(this.options);
   }
 
-  /** Without a certificate. */
+  /** Returns a context without a client certificate. */
   bare(): SecureContext {
     const { ca, cert } = this.options ?? {};
     return cert === undefined ? this.own() : (this.created.bare ??= secureContextOf({ ca }));
   }
 
-  /** With a self-signed certificate, which no server should accept. */
+  /** Returns a context with a self-signed client certificate, which no server should accept. */
   foreign(): SecureContext {
     return (this.created.foreign ??= createSecureContext(foreignCertificate));
   }
 
-  /** Without a certificate, for peer URLs. */
+  /** Returns a context for peer URLs. It has no client certificate, and trusts the peer CA if that is known. */
   peer(): SecureContext {
     const ca = this.options?.peerCa ?? this.options?.ca;
     return (this.created.peer ??= ca === undefined ? createSecureContext() : secureContextOf({ ca }));

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { createInterface } from "node:readline";
-import { orUndefined } from "../../../lib/common/errors";
+import { tryOrUndefined } from "../../../lib/common/errors";
 import type { CliProject, CliResult } from "../../support/cli";
 
 export const TIMEOUT_MS = 3_600_000;
@@ -38,7 +38,7 @@ export async function runCommand(project: CliProject, line: string): Promise<Com
   for (const input of [child.stdout!, child.stderr!]) createInterface({ input }).on("line", onLine);
 
   const sampler = setInterval(() => {
-    const status = orUndefined(() => readFileSync(`/proc/${child.pid}/status`, "utf8")) ?? "";
+    const status = tryOrUndefined(() => readFileSync(`/proc/${child.pid}/status`, "utf8")) ?? "";
     peakBytes = Math.max(peakBytes, 1024 * Number(/VmHWM:\s*(\d+)/.exec(status)?.[1] ?? 0));
   }, SAMPLE_MS);
 

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { chmod, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { databaseIn, hasLog } from "../../../lib/targets/local/process/member-folder";
+import { databaseIn, hasWal } from "../../../lib/targets/local/process/member-folder";
 import { CliProject } from "../../support/cli";
 import { defaultEtcd } from "../../support/etcd";
 import { SLOW_MS } from "../../support/timeouts";
@@ -36,7 +36,7 @@ test.each([
     const up = project.start(["up"]);
     const folders = MEMBERS.map((name) => project.memberFolder(name));
     const isReached = (): boolean =>
-      folders.some(hasLog) && folders.every(({ dataDir }) => existsSync(databaseIn(dataDir)));
+      folders.some(hasWal) && folders.every(({ dataDir }) => existsSync(databaseIn(dataDir)));
     await vi.waitUntil(() => isReached() || up.child.exitCode !== null, SLOW_MS);
     expect(up.child.exitCode, up.output()).toBeNull();
     process.kill(-up.child.pid!, signal);

@@ -20,8 +20,11 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
-  test("up: takes a backup, and upgrades one member at a time", async () => {
+  const verifyOutput = async (): Promise<string> => (await lab.run("verify")).output.replaceAll(/\s+/g, " ");
+
+  test("up: takes a backup, and upgrades one member at a time, as verify advises", async () => {
     await lab.define({ etcd: etcd36! });
+    expect(await verifyOutput()).toContain(`Run \`cdktf-etcd up\` to install ${etcd36!.release}.`);
     const output = await underLoad(lab, () => up(lab));
     expectRolled(output);
     expect(await lab.succeeds("backup", "list", "--output", "json")).toContain(
@@ -31,6 +34,16 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
       expect(await lab.on(name, "/proc/$(systemctl show -P MainPID etcd)/exe --version")).toContain(
         etcd36!.release,
       );
+  });
+
+  test("verify: advises keeping the members' release if the definition has an older minor version", async () => {
+    await lab.define({ etcd: etcd35! });
+    expect(await verifyOutput()).toContain(
+      `Set etcd.release to ${etcd36!.release}, and run \`cdktf-etcd up\``,
+    );
+    await lab.define({ etcd: etcd36! });
+    await up(lab);
+    await lab.succeeds("verify");
   });
 
   test("up: cancels a downgrade that the definition does not ask for, even if the members were stopped", async () => {

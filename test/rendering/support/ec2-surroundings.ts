@@ -13,7 +13,7 @@ import {
 import type { AwsCluster, AwsMember } from "../../../lib/cluster/cluster";
 import { runProgram } from "../../../lib/common/run-program";
 import { programs } from "../../../lib/rendering/programs";
-import { renderMemberFiles } from "../../../lib/rendering/user-data";
+import { renderMemberFiles } from "../../../lib/rendering/member-files";
 import { readBack } from "../../support/aws/aws-state";
 import type { AwsAnswer } from "../../support/aws/boto-session";
 import { ACCOUNT_ID, Emulator } from "../../support/aws/emulator";

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { hasManagedPki, type AwsCluster, type AwsMember } from "../../../lib/cluster/cluster";
 import type { ProgramResult } from "../../../lib/common/run-program";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
-import { renderMemberFiles } from "../../../lib/rendering/user-data";
+import { renderMemberFiles } from "../../../lib/rendering/member-files";
 import type { TestEtcd } from "../../support/etcd";
 import { ETCD_UID, type PrivateMachine } from "../../support/private-machine";
 import type { Ec2Surroundings } from "./ec2-surroundings";

@@ -7,10 +7,10 @@ import {
   type Restore,
   type RestoreMachines,
 } from "../../../lib/backups/backup";
-import { rehearse, restore, type RestoreIo, type RestoreRequest } from "../../../lib/backups/restore";
+import { dryRunRestore, restore, type RestoreIo, type RestoreRequest } from "../../../lib/backups/restore";
 import type { RestoreContext } from "../../../lib/backups/review";
 import { DamagedSnapshotError, type Snapshot } from "../../../lib/backups/snapshot-file";
-import { unaskedMember } from "../../../lib/changes/cluster-state";
+import { placeholderMember } from "../../../lib/changes/cluster-state";
 import { ExternalError } from "../../../lib/common/errors";
 import { minorOf, peerUrlOf, Violation, type Cluster, type Data, type Host, type Network } from "./cluster";
 import { ModelMachines, type Project } from "./machines";
@@ -163,7 +163,7 @@ class ModelRestoreMachines implements RestoreMachines {
       });
     }
     const machines = new ModelMachines(project, run);
-    await machines.save(members.map((name) => unaskedMember(name, peerUrlOf(name))));
+    await machines.save(members.map((name) => placeholderMember(name, peerUrlOf(name))));
     for (const member of members) await machines.start({ member, kind: "start" });
   }
 
@@ -255,7 +255,7 @@ export function runRestore(restores: Restores, run: Run, request: ModelRequest):
   const { project } = restores;
   const release = project.definition.settings["etcd.release"]!;
   const machines = new ModelRestoreMachines(restores, run);
-  const command = request.dryRun === true ? rehearse : restore;
+  const command = request.dryRun === true ? dryRunRestore : restore;
   return command(request, project.restore, {
     io: ioOf(restores, run, machines),
     withoutUndo: request.withoutUndo,

@@ -4,7 +4,7 @@ import type { SshCluster } from "../../../lib/cluster/cluster";
 import { defineCluster } from "../../../lib/cluster/define";
 import type { ClusterDefinition } from "../../../lib/cluster/definition";
 import { planPki } from "../../../lib/pki/plan";
-import { renderSshFiles } from "../../../lib/rendering/user-data";
+import { renderSshFiles } from "../../../lib/rendering/member-files";
 
 const definition: ClusterDefinition = {
   name: "demo",

@@ -4,12 +4,15 @@ import { joinOr, oneLine } from "../../../common/messages";
 import type { ApplicationConfiguration } from "../../../operations/auth/application-access";
 
 type Configuration = ApplicationConfiguration & { readonly password?: string | undefined };
-/** The CA, the certificate and the key on the application's machines. */
+/** Paths of the CA, the certificate and the key on the application's machines. */
 type Paths = readonly [string, string, string];
 
 export const applicationFormats = { kubeadm, "kube-apiserver": kubeApiserver, k3s, patroni };
 
-/** https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/high-availability/#external-etcd-nodes */
+/**
+ * Where kubeadm's guide puts the TLS files for an external etcd:
+ * https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/high-availability/#external-etcd-nodes
+ */
 const KUBERNETES_PATHS: Paths = [
   "/etc/kubernetes/pki/etcd/ca.crt",
   "/etc/kubernetes/pki/apiserver-etcd-client.crt",
@@ -22,8 +25,8 @@ const pathsIn = (folder: string): Paths => [
   `${folder}/client.key`,
 ];
 
-/** @returns comments that name the files to copy, and the paths of those that the cluster has */
-function copied({ tls }: Configuration, paths: Paths, machines: string) {
+/** Returns comment lines that say which TLS files to copy, and the destination of each file that the cluster has. */
+function copyInstructions({ tls }: Configuration, paths: Paths, machines: string) {
   const sources = [tls?.caFile, tls?.certFile, tls?.keyFile];
   const lines = sources.flatMap((source, index) =>
     source ? `#   ${oneLine(source)} -> ${paths[index]}` : [],
@@ -33,26 +36,30 @@ function copied({ tls }: Configuration, paths: Paths, machines: string) {
   return { ca, cert, key, comments: lines.length === 0 ? [] : [title, ...lines] };
 }
 
-/** These applications read YAML 1.1, in which more values need quotes. */
+/** Formats a value as YAML 1.1, which these applications read, and in which more values need quotes. */
 const yaml = (value: object): string => stringify(value, { version: "1.1", lineWidth: 0 }).trimEnd();
 
 function kubeadm(configuration: Configuration): string {
-  const { ca, cert, key, comments } = copied(configuration, KUBERNETES_PATHS, "control plane node");
+  const { ca, cert, key, comments } = copyInstructions(configuration, KUBERNETES_PATHS, "control plane node");
   const external = { endpoints: configuration.endpoints, caFile: ca, certFile: cert, keyFile: key };
   const section = { apiVersion: "kubeadm.k8s.io/v1beta4", kind: "ClusterConfiguration", etcd: { external } };
   return [...comments, "# For the file of `kubeadm init --config`:", yaml(section)].join("\n");
 }
 
 function kubeApiserver(configuration: Configuration): string {
-  const { ca, cert, key, comments } = copied(configuration, KUBERNETES_PATHS, "control plane node");
+  const { ca, cert, key, comments } = copyInstructions(configuration, KUBERNETES_PATHS, "control plane node");
   const values = { servers: configuration.endpoints.join(), cafile: ca, certfile: cert, keyfile: key };
   const flags = Object.entries(values).flatMap(([name, value]) => (value ? `--etcd-${name}=${value}` : []));
   return [...comments, "# Flags of kube-apiserver:", ...flags].join("\n");
 }
 
-/** https://docs.k3s.io/datastore */
+/** Formats the datastore settings of k3s: https://docs.k3s.io/datastore */
 function k3s(configuration: Configuration): string {
-  const { ca, cert, key, comments } = copied(configuration, pathsIn("/etc/rancher/k3s/etcd"), "k3s server");
+  const { ca, cert, key, comments } = copyInstructions(
+    configuration,
+    pathsIn("/etc/rancher/k3s/etcd"),
+    "k3s server",
+  );
   const section = {
     "datastore-endpoint": configuration.endpoints.join(),
     "datastore-cafile": ca,
@@ -62,10 +69,16 @@ function k3s(configuration: Configuration): string {
   return [...comments, "# For /etc/rancher/k3s/config.yaml:", yaml(section)].join("\n");
 }
 
-/** https://patroni.readthedocs.io/en/latest/yaml_configuration.html#etcdv3 */
+/**
+ * Formats the `etcd3` section of patroni.yml: https://patroni.readthedocs.io/en/latest/yaml_configuration.html#etcdv3
+ */
 function patroni(configuration: Configuration): string {
   const { endpoints, tls, user: username, password, prefixes = [] } = configuration;
-  const { ca, cert, key, comments } = copied(configuration, pathsIn("/etc/patroni/etcd"), "Patroni node");
+  const { ca, cert, key, comments } = copyInstructions(
+    configuration,
+    pathsIn("/etc/patroni/etcd"),
+    "Patroni node",
+  );
   const hosts = endpoints.map((endpoint) => endpoint.replace(/^https?:\/\//, ""));
   const etcd3 = { hosts, protocol: tls ? "https" : "http", cacert: ca, cert, key, username, password };
 

@@ -20,12 +20,12 @@ export interface TunnelRoute {
 const OPENED = /Port \d+ opened for sessionId/;
 /** Output of the plugin when a connection fails. The tunnel stays open. */
 const CONNECTION_FAILED = "Connection to destination port failed";
-/** After this time, a failed connection is no longer relevant. */
+/** How long a refused connection is reported as the tunnel's failure. */
 const FAILURE_RELEVANT_MS = 10_000;
 
-/** More than the output until the tunnel is open. */
+/** How much of the latest output is kept. This is more than the plugin prints until the tunnel is open. */
 const MAX_OUTPUT_CHARACTERS = 10_000;
-/** Opening a tunnel usually takes 3 to 4 s, and much longer on a busy machine or in a distant region. */
+/** Timeout for opening a tunnel. It usually takes 3 to 4 s, and much longer on a busy machine or in a far region. */
 const DEADLINE_MS = 20_000;
 /** How long the plugin can take to close the session. */
 const END_MS = 3000;
@@ -49,7 +49,7 @@ export class SsmTunnel {
 
     const ports = `portNumber=${remotePort},localPortNumber=${localPort}`;
     const session = ["--target", instanceId, "--document-name", "AWS-StartPortForwardingSession"];
-    this.child = spawnBound(
+    this.child = spawnWithWatchdog(
       ["aws", "ssm", "start-session", "--region", region, ...session, "--parameters", ports],
       // With `cli_auto_prompt = on` in the user's configuration, the CLI would wait for input.
       { ...process.env, AWS_CLI_AUTO_PROMPT: "off" },
@@ -112,7 +112,7 @@ export class SsmTunnel {
     if (OPENED.test(this.output)) this.settle();
   }
 
-  /** Only the first failure is kept, because it causes the others. */
+  /** Marks the tunnel as failed. Only the first failure is kept, because it causes the others. */
   private fail(failure: SsmFailure): void {
     this.failed ??= failure;
     this.settle();
@@ -136,7 +136,7 @@ const GRACE_S = 3;
  * other end only this process has open. Background processes of a shell ignore SIGINT, so the shell can send both
  * signals.
  */
-const WATCHED = `
+const WATCHDOG_SCRIPT = `
 (read -r _; kill -INT 0; sleep ${GRACE_S}; kill -KILL 0) <&3 >/dev/null 2>&1 &
 exec "$@" 3<&-
 `;
@@ -152,8 +152,8 @@ const NOT_STARTED: Readonly<Record<number, string>> = { 126: "EACCES", 127: "ENO
  * program and the group. The caller must kill the group when the program has exited, because the background shell is
  * still running.
  */
-function spawnBound(command: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
+function spawnWithWatchdog(command: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
   // Standard input stays open, because the program may exit when it is closed.
   const stdio: StdioOptions = ["pipe", "pipe", "pipe", "pipe"];
-  return spawn("/bin/sh", ["-c", WATCHED, "sh", ...command], { detached: true, stdio, env });
+  return spawn("/bin/sh", ["-c", WATCHDOG_SCRIPT, "sh", ...command], { detached: true, stdio, env });
 }

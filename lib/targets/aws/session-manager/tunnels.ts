@@ -24,7 +24,7 @@ export class SsmTunnels {
   private readonly killAll = (): void => this.started.forEach((tunnel) => tunnel.kill());
 
   private constructor(
-    private readonly lines: ReadonlyMap<string, Line>,
+    private readonly slots: ReadonlyMap<string, TunnelSlot>,
     private readonly isDirect: (signal: AbortSignal) => Promise<boolean>,
   ) {
     process.once("exit", this.killAll);
@@ -43,12 +43,12 @@ export class SsmTunnels {
     isDirect: (signal: AbortSignal) => Promise<boolean>,
   ): Promise<SsmTunnels> {
     const ports = await freePorts(members.length);
-    const lines = members.map(({ endpoint, instanceId }, index): [string, Line] => [
+    const slots = members.map(({ endpoint, instanceId }, index): [string, TunnelSlot] => [
       endpoint,
       { route: { region, instanceId, remotePort: addressOf(endpoint).port, localPort: ports[index] ?? 0 } },
     ]);
 
-    const tunnels = new SsmTunnels(new Map(lines), isDirect);
+    const tunnels = new SsmTunnels(new Map(slots), isDirect);
     try {
       await tunnels.openAll(signal);
       return tunnels;
@@ -60,13 +60,13 @@ export class SsmTunnels {
 
   /** Local address of an endpoint's tunnel; undefined once the direct route has replaced it. */
   readonly connectTo = (endpoint: string): Address | undefined => {
-    const line = this.lines.get(endpoint);
-    return line?.tunnel && { host: LOOPBACK, port: line.route.localPort };
+    const slot = this.slots.get(endpoint);
+    return slot?.tunnel && { host: LOOPBACK, port: slot.route.localPort };
   };
 
   /** Why the tunnel to an endpoint cannot be used; undefined while it is open. */
   readonly tunnelFailure = (endpoint: string): TunnelFailure | undefined =>
-    this.lines.get(endpoint)?.tunnel?.failure;
+    this.slots.get(endpoint)?.tunnel?.failure;
 
   /** Closes all tunnels, and waits until their processes have exited. */
   async close(): Promise<void> {
@@ -78,10 +78,10 @@ export class SsmTunnels {
   private async openAll(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const opened = Promise.all(
-      [...this.lines.values()].map(async (line) => {
-        const failure = await this.open(line);
+      [...this.slots.values()].map(async (slot) => {
+        const failure = await this.open(slot);
         if (failure?.affectsAllMembers === true) throw asError(failure);
-        void this.keepOpen(line);
+        void this.keepOpen(slot);
         return failure;
       }),
     );
@@ -90,32 +90,32 @@ export class SsmTunnels {
     if (first?.isDenied && others.every((failure) => failure?.isDenied)) throw asError(first);
   }
 
-  /** Replaces the previous tunnel only when the new one is open or has failed. */
-  private async open(line: Line): Promise<SsmFailure | undefined> {
-    const tunnel = new SsmTunnel(line.route);
+  /** Opens a tunnel, and returns its failure, if any. The slot keeps its previous tunnel until the result is known. */
+  private async open(slot: TunnelSlot): Promise<SsmFailure | undefined> {
+    const tunnel = new SsmTunnel(slot.route);
     this.started.add(tunnel);
     void tunnel.ended.then(() => this.started.delete(tunnel));
     const failure = await tunnel.opened();
-    line.tunnel = tunnel;
+    slot.tunnel = tunnel;
     return failure;
   }
 
-  private async keepOpen(line: Line): Promise<void> {
+  private async keepOpen(slot: TunnelSlot): Promise<void> {
     const { signal } = this.closing;
     for (;;) {
-      await line.tunnel?.ended;
+      await slot.tunnel?.ended;
       await sleep(REOPEN_MS, undefined, { signal, ref: false }).catch(() => undefined);
       if (signal.aborted) return;
-      if ((await this.open(line)) === undefined || this.closing.signal.aborted) continue;
+      if ((await this.open(slot)) === undefined || this.closing.signal.aborted) continue;
       // Members that were still booting may answer directly by now, even if their agents never connect.
       if (await this.isDirect(signal).catch(() => false)) break;
     }
-    delete line.tunnel;
+    delete slot.tunnel;
   }
 }
 
-/** A route and its last tunnel. */
-interface Line {
+/** The route to one member, and the latest tunnel that was opened for it. */
+interface TunnelSlot {
   readonly route: TunnelRoute;
   tunnel?: SsmTunnel;
 }

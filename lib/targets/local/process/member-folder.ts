@@ -3,7 +3,7 @@ import { basename, join, relative, resolve } from "node:path";
 import type { EtcdBinary } from "../../../binaries/etcd-source";
 import type { ActualMember } from "../../../changes/cluster-state";
 import { parseRelease } from "../../../cluster/etcd-release";
-import { ExternalError, orUndefined } from "../../../common/errors";
+import { ExternalError, tryOrUndefined } from "../../../common/errors";
 import { reasonOf } from "../../../common/messages";
 import { readPart } from "../../../common/read-part";
 
@@ -11,18 +11,22 @@ import { readPart } from "../../../common/read-part";
 export interface MemberFolder {
   readonly memberName: string;
   readonly path: string;
-  /** All settings as `ETCD_*` variables, in the format of systemd. */
+  /** File with all settings as `ETCD_*` variables, in the format of systemd. */
   readonly envFile: string;
   readonly logFile: string;
-  /** `ETCD_DATA_DIR`. It is kept when the member stops. */
+  /** etcd's data directory (`ETCD_DATA_DIR`). It is kept when the member stops. */
   readonly dataDir: string;
-  /** The release that last used the data, and the path of its binary. */
+  /** File with the release that last used the data, and the path of its binary. */
   readonly dataReleaseFile: string;
-  /** The record of the member's process. */
+  /** File with the record of the member's process. */
   readonly recordFile: string;
 }
 
-/** @param stateDir the cluster's folder, e.g. `.cdktf-etcd/<cluster>` */
+/**
+ * Returns the paths of a member's files.
+ *
+ * @param stateDir the cluster's folder, e.g. `.cdktf-etcd/<cluster>`
+ */
 export function memberFolder(stateDir: string, memberName: string): MemberFolder {
   const path = join(membersFolder(stateDir), memberName);
   return {
@@ -42,21 +46,21 @@ export function membersFolder(stateDir: string): string {
   return resolve(stateDir, "members");
 }
 
-/** If a file belongs to another user, for example after `sudo cdktf-etcd up`. */
+/** Advice for a file that belongs to another user, for example after `sudo cdktf-etcd up`. */
 export const OWNER_REMEDY =
   'run the command as the owner of the files, or change their owner: sudo chown -R "$(id -un)" .cdktf-etcd';
 
-/** @returns undefined if there is no data, or its release is unknown */
+/** Returns the etcd release and binary that last used the member's data; undefined without data, or if unknown. */
 export function dataReleaseOf(folder: MemberFolder): EtcdBinary | undefined {
   if (!hasData(folder)) return undefined;
-  const text = orUndefined(() => readFileSync(folder.dataReleaseFile, "utf8")) ?? "";
+  const text = tryOrUndefined(() => readFileSync(folder.dataReleaseFile, "utf8")) ?? "";
   const [release = "", etcd = ""] = text.split("\n");
   return parseRelease(release) === undefined ? undefined : { release, etcd };
 }
 
 /**
- * Written to a separate file, because the process record is deleted when the member stops. The file also shows that the
- * member has had a write-ahead log.
+ * Records which etcd has used the member's data. This is a separate file, because the process record is deleted when
+ * the member stops. The file also shows that the member has had a write-ahead log.
  */
 export function writeDataRelease(folder: MemberFolder, { release, etcd }: EtcdBinary): void {
   writeFileSync(folder.dataReleaseFile, `${release}\n${etcd}\n`);
@@ -67,20 +71,23 @@ export function hasData(folder: MemberFolder): boolean {
 }
 
 /** Names of the files of the write-ahead log. */
-export const logFilesOf = (folder: MemberFolder): string[] => namesIn(join(folder.dataDir, "member", "wal"));
+export const walFilesOf = (folder: MemberFolder): string[] => namesIn(join(folder.dataDir, "member", "wal"));
 
 /** Whether there is a write-ahead log. Without one, etcd starts as a new member and ignores the other data. */
-export function hasLog(folder: MemberFolder): boolean {
-  return logFilesOf(folder).some((name) => name.endsWith(".wal"));
+export function hasWal(folder: MemberFolder): boolean {
+  return walFilesOf(folder).some((name) => name.endsWith(".wal"));
 }
 
 /** Whether etcd has logged that it has joined a quorum: `serve` in etcd's server/embed/serve.go. */
 export const wasReady = ({ logFile }: MemberFolder): boolean =>
   existsSync(logFile) && readFileSync(logFile).includes("ready to serve client requests");
 
-/** etcd creates its write-ahead log some time after its start. Before that, it has nothing to lose. */
+/**
+ * Returns whether the member has its data, has lost it, or has none yet. etcd creates its write-ahead log some time
+ * after its start. Before that, it has nothing to lose.
+ */
 export function dataStateOf(folder: MemberFolder, isRunning: boolean): ActualMember["data"] {
-  if (hasLog(folder)) return "kept";
+  if (hasWal(folder)) return "kept";
   if (existsSync(folder.dataReleaseFile)) return "lost";
   return isRunning && (!existsSync(folder.logFile) || wasReady(folder)) ? "lost" : "none";
 }
@@ -91,7 +98,7 @@ export function dataStateOf(folder: MemberFolder, isRunning: boolean): ActualMem
  *
  * @returns undefined if the log is missing or incomplete
  */
-export function logStartOf(folder: MemberFolder): string | undefined {
+export function walHeaderOf(folder: MemberFolder): string | undefined {
   const path = join(folder.dataDir, "member", "wal");
   const [first] = namesIn(path)
     .filter((name) => name.endsWith(".wal"))
@@ -102,13 +109,13 @@ export function logStartOf(folder: MemberFolder): string | undefined {
   return start.length < bytes ? undefined : start.toString("latin1");
 }
 
-/** For names of files and folders. */
+/** Returns the current time in a form that suits file names. */
 const timestamp = (): string => new Date().toISOString().slice(0, 19).replaceAll(":", "-");
 
 /**
- * Moves data away that etcd cannot start with.
+ * Renames the member's data directory, so that the data is kept but etcd no longer uses it.
  *
- * @param to the new path. @default - one with the time
+ * @param to the new path. @default - the old path with a timestamp
  * @returns the new path; undefined if the member has no data
  */
 export function setDataAside(folder: MemberFolder, to?: string): string | undefined {
@@ -132,13 +139,20 @@ export function databasesOf(folder: MemberFolder): string[] {
     .filter((file) => existsSync(file) && !isBlank(file));
 }
 
-/** A start that fails turns an empty file into a database of 16 MiB, which does not even list the members. */
+/**
+ * Whether a database has no content, not even a member list. A failed start turns an empty file into such a database of
+ * 16 MiB.
+ */
 const isBlank = (database: string): boolean =>
   statSync(database).size < 17 * 2 ** 20 && !readFileSync(database).includes("peerURLs");
 
 export const databaseIn = (dataDir: string): string => join(dataDir, "member", "snap", "db");
 
-/** @throws ExternalError if the data belongs to another user, so that it does not look like missing data */
+/**
+ * Lists the entries of a folder; empty if the folder does not exist.
+ *
+ * @throws ExternalError if the data belongs to another user, so that it does not look like missing data
+ */
 function namesIn(path: string): string[] {
   try {
     return readdirSync(path);

@@ -1,8 +1,8 @@
 /** Records of the members' processes. */
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import * as z from "zod";
-import { orUndefined } from "../../../common/errors";
-import { jsonIn } from "../../../common/parse-json";
+import { tryOrUndefined } from "../../../common/errors";
+import { tryParseJson } from "../../../common/parse-json";
 import { startTimeOf } from "../../../common/process-identity";
 import { replaceFile } from "../../../common/replace-file";
 import { memberFolder, membersFolder, type MemberFolder } from "./member-folder";
@@ -10,14 +10,14 @@ import { memberFolder, membersFolder, type MemberFolder } from "./member-folder"
 const recordSchema = z.object({
   member: z.string(),
   pid: z.int().positive(),
-  /** Identifies the process together with `pid`; see `startTimeOf`. */
+  /** Start time as the system reports it, which identifies the process together with `pid`; see `startTimeOf`. */
   startTime: z.string(),
   /** Path of the binary. */
   etcd: z.string(),
   release: z.string(),
   /** Hash of the CAs that the process has loaded; see `trustOf`. */
   trust: z.string(),
-  /** ISO 8601. */
+  /** When the process was started, in ISO 8601. */
   startedAt: z.string(),
   clientUrl: z.string(),
   peerUrl: z.string(),
@@ -49,7 +49,7 @@ export function readRecord(folder: MemberFolder): RecordState {
     if (code === "ENOENT" || code === "ENOTDIR") return { kind: "none" };
     return { kind: "unknown", problem: `${folder.recordFile} cannot be read (${code})` };
   }
-  const record = recordSchema.safeParse(jsonIn(text)).data;
+  const record = recordSchema.safeParse(tryParseJson(text)).data;
   if (record === undefined) {
     return { kind: "unknown", problem: `${folder.recordFile} is not a record of an etcd process` };
   }
@@ -58,7 +58,7 @@ export function readRecord(folder: MemberFolder): RecordState {
 
 /** Reads the records of all members in `stateDir`, by name. */
 export function readRecords(stateDir: string): Map<string, RecordState> {
-  const entries = orUndefined(() => readdirSync(membersFolder(stateDir), { withFileTypes: true })) ?? [];
+  const entries = tryOrUndefined(() => readdirSync(membersFolder(stateDir), { withFileTypes: true })) ?? [];
   const names = entries.flatMap((entry) => (entry.isDirectory() ? entry.name : [])).sort();
   return new Map(names.map((name) => [name, readRecord(memberFolder(stateDir, name))]));
 }

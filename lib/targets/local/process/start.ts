@@ -21,7 +21,7 @@ import { WAIT_LONGER } from "../../../changes/time-limit";
 import { addressOf, secureContextOf } from "../../../client";
 import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
-import { getVersion, type VersionOptions } from "../../../common/etcd-version";
+import { getVersion, type VersionOptions } from "../../../common/version-probe";
 import { explainSystemError } from "../../../common/messages";
 import { pollUntil } from "../../../common/poll";
 import { makePrivateFolder } from "../../../common/private-folder";
@@ -29,14 +29,14 @@ import { startTimeOf } from "../../../common/process-identity";
 import { MACHINE } from "../../../rendering/machine-layout";
 import { parseEnvFile } from "../../../rendering/parse-env-file";
 import { exitError, upgradedFrom } from "./exit";
-import { hasData, hasLog, writeDataRelease, type MemberFolder } from "./member-folder";
+import { hasData, hasWal, writeDataRelease, type MemberFolder } from "./member-folder";
 import { isRunning, readRecord, removeRecord, writeRecord, type ProcessRecord } from "./record";
 import { stopProcess } from "./stop";
 
 const POLL_MS = 50;
-/** Sufficient for a member that is still starting. */
+/** Timeout of one request for etcd's version. It is long enough for a member that is still starting. */
 const VERSION_TIMEOUT_MS = 1000;
-/** etcd replays its log much faster, unless the machine is very busy. */
+/** Time for etcd to replay its write-ahead log after an upgrade. It needs much less, unless the machine is busy. */
 const REPLAY_MS = 2_000;
 const LOG_KEPT_BYTES = 10 * 1024 * 1024;
 
@@ -46,7 +46,7 @@ export interface ProcessOptions extends EtcdBinary {
   readonly env: string;
   /** Hash of the CAs; see `trustOf`. */
   readonly trust: string;
-  /** For this process only; `etcd.env` keeps the setting. @default false */
+  /** Turn off the initial corruption check for this start only; `etcd.env` keeps the setting. @default false */
   readonly skipCorruptCheck?: boolean;
   /** Aborts the start and stops the process. */
   readonly signal?: AbortSignal | undefined;
@@ -59,7 +59,7 @@ export interface ProcessOptions extends EtcdBinary {
  * Starts a member in a new session, so that it keeps running when this program exits or the terminal is closed.
  * Resolves when etcd responds on its peer URL, even without a quorum. Does nothing if it is running.
  *
- * @throws ExternalError if it does not start. Only the log is kept.
+ * @throws ExternalError if it does not start. The log and any existing data are kept.
  */
 export async function startMember(options: ProcessOptions): Promise<ProcessRecord> {
   const { folder, onProgress } = options;
@@ -114,7 +114,7 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
     removeRecord(folder);
 
     // Until it was interrupted, it may have accepted writes, or upgraded the data.
-    if (options.signal?.aborted === true && hasLog(folder)) writeDataRelease(folder, options);
+    if (options.signal?.aborted === true && hasWal(folder)) writeDataRelease(folder, options);
     else if (!hadData) rmSync(folder.dataDir, { recursive: true, force: true });
     // If the member is taken out of the definition next, it needs settings that work until it has left.
     if (lastEnv !== undefined) writeFileSync(folder.envFile, lastEnv);
@@ -122,7 +122,7 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
   }
 }
 
-/** Writes the file and parses its content, so that etcd gets the same variables as on a server. */
+/** Writes `etcd.env` and parses its content, so that etcd gets the same variables as on a server. */
 function writeEnvironment({ folder, env, skipCorruptCheck }: ProcessOptions): Map<string, string> {
   writeFileSync(folder.envFile, env, { mode: 0o600 });
   chmodSync(folder.envFile, 0o600);
@@ -138,7 +138,7 @@ function writeEnvironment({ folder, env, skipCorruptCheck }: ProcessOptions): Ma
   return variables;
 }
 
-/** @returns offset of the new part of the log */
+/** Rotates the log file if it is too large, and returns the offset at which the new process will write. */
 function prepareLog(logFile: string): number {
   const size = statSync(logFile, { throwIfNoEntry: false })?.size ?? 0;
   if (size <= LOG_KEPT_BYTES) return size;
@@ -146,7 +146,10 @@ function prepareLog(logFile: string): number {
   return 0;
 }
 
-/** The shell becomes etcd when it gets a line, so a run that is killed cannot leave a process without a record. */
+/**
+ * Spawns a shell that executes etcd when it reads a line from its input. The caller records the PID first, so a killed
+ * run cannot leave an etcd without a record.
+ */
 function launch(options: ProcessOptions, environment: Map<string, string>): ChildProcess {
   const { folder, etcd } = options;
   try {
@@ -185,7 +188,7 @@ async function waitUntilServing(
   const connection = peerConnection(record.peerUrl, options);
   const isServing = async (): Promise<boolean> => {
     if (signal?.aborted) throw new ExternalError(`member "${folder.memberName}": start interrupted`);
-    if (!isRunning(record)) throw exitError(folder, { ...record, how: await endingOf(child) });
+    if (!isRunning(record)) throw exitError(folder, { ...record, how: await describeExit(child) });
 
     // A connection is not sufficient, because etcd listens before it has opened its data, which may fail. The
     // response does not need a quorum.
@@ -200,7 +203,7 @@ async function waitUntilServing(
   );
 }
 
-async function endingOf(child: ChildProcess): Promise<string> {
+async function describeExit(child: ChildProcess): Promise<string> {
   if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
   return child.signalCode === null ? `with code ${child.exitCode}` : `after ${child.signalCode}`;
 }
@@ -212,8 +215,8 @@ async function endChild(child: ChildProcess): Promise<void> {
 }
 
 /**
- * Connects like another member, because etcd rejects others before it has opened its data. The certificate must be
- * valid for the address from which a member connects.
+ * Returns the TLS options for probing the peer URL as a member would, because etcd rejects other clients before it has
+ * opened its data. The certificate must be valid for the address from which a member connects.
  */
 function peerConnection(peerUrl: string, { env, folder }: ProcessOptions): VersionOptions {
   const variables = parseEnvFile(env, folder.envFile);

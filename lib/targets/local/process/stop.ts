@@ -4,12 +4,13 @@ import { join, relative } from "node:path";
 import { ExternalError } from "../../../common/errors";
 import { humanizeBytes } from "../../../common/messages";
 import { pollUntil } from "../../../common/poll";
-import { hasLog, writeDataRelease, type MemberFolder } from "./member-folder";
+import { hasWal, writeDataRelease, type MemberFolder } from "./member-folder";
 import { isRunning, readRecord, removeRecord, type ProcessIdentity } from "./record";
 
 /**
- * The default of systemd. After SIGTERM, etcd waits for open requests and the next leader, which takes longer with a
- * long election timeout. Only a process that hangs should get SIGKILL: its last writes would only be in its log.
+ * Time between SIGTERM and SIGKILL, which is the default of systemd. After SIGTERM, etcd waits for open requests and
+ * the next leader, which takes longer with a long election timeout. Only a process that hangs should get SIGKILL: its
+ * last writes would only be in its write-ahead log.
  */
 const TERM_TIMEOUT_MS = 90_000;
 const KILL_TIMEOUT_MS = 5_000;
@@ -31,7 +32,7 @@ export interface StopResult {
 export async function stopMember(folder: MemberFolder, timeoutMs?: number): Promise<StopResult> {
   const state = readRecord(folder);
   // A run that was killed during the start has only recorded the process.
-  if ("record" in state && hasLog(folder)) writeDataRelease(folder, state.record);
+  if ("record" in state && hasWal(folder)) writeDataRelease(folder, state.record);
   if (state.kind === "unknown") {
     throw new ExternalError(`member "${folder.memberName}": ${state.problem}, so its process is unknown`, {
       remedy: `stop the etcd that uses ${folder.path} (see "ps -ef"), and delete ${folder.recordFile}`,

@@ -4,7 +4,7 @@
  *
  * Arguments: the cluster's outputs before and after the replacement, as JSON.
  */
-import { unaskedMember } from "../../../../lib/changes/cluster-state";
+import { placeholderMember } from "../../../../lib/changes/cluster-state";
 import type { ClusterOutputs } from "../../../../lib/cluster/outputs";
 import { printLine, printNotice } from "../../../../lib/common/print";
 import { AwsAccess } from "../../../../lib/targets/aws/access";
@@ -23,7 +23,7 @@ async function main(before: ClusterOutputs, after: ClusterOutputs): Promise<void
     // The requests of the steps go through the same tunnels. These members advertise other URLs than the outputs have.
     const { members } = await machines.etcd.compareData(
       before.members.map(({ name, peerUrl, endpoint }) => ({
-        ...unaskedMember(name, peerUrl),
+        ...placeholderMember(name, peerUrl),
         clientUrls: [endpoint],
       })),
     );

@@ -2,7 +2,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { AwsCluster } from "../../../../lib/cluster/cluster";
-import { ExternalError, orUndefined } from "../../../../lib/common/errors";
+import { ExternalError, tryOrUndefined } from "../../../../lib/common/errors";
 import { packageRoot } from "../../../../lib/common/package-root";
 import { printLine } from "../../../../lib/common/print";
 import { programEntry } from "../../../../lib/common/program-entry";
@@ -71,7 +71,7 @@ export class Commands implements Shell {
     };
     this.signal.throwIfAborted();
     const log = (text: string): void =>
-      orUndefined(() => appendFileSync(join(this.place.results, "commands.log"), text));
+      tryOrUndefined(() => appendFileSync(join(this.place.results, "commands.log"), text));
     printLine(`  $ ${line}`);
     log(`\n${new Date().toISOString()} $ ${words.join(" ")}\n`);
     const { child, result } = startCaptured(words, { cwd: ".", env }, COMMAND_TIMEOUT_MS);

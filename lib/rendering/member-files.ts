@@ -17,7 +17,8 @@ import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
 import { programFile, renderTemplate, textFile, unitFile } from "./template";
 
 /**
- * Limit of EC2 in bytes, before base64 encoding.
+ * EC2's size limit for user data, before base64 encoding.
+ *
  * @see https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-add-user-data.html
  */
 export const USER_DATA_LIMIT_BYTES = 16_384;
@@ -29,15 +30,15 @@ export const USER_DATA_LIMIT_BYTES = 16_384;
 export const USER_DATA_PATTERNS = {
   peerScheme: "ETCD_INITIAL_ADVERTISE_PEER_URLS=(https?)://",
   release: "etcd-v([0-9.]+)-linux-",
-  /** Has no match if the members download etcd from a URL. */
+  /** Captures the bucket key of the etcd tarball. Has no match if the members download etcd from a URL. */
   tarballKey: `etcd-install (${RELEASE_PREFIX}[^ ]+)`,
 } as const;
 
 /**
- * The user data of a member (`#cloud-config`). It contains no CDKTF tokens, and is the same at each synthesis.
+ * Renders the user data of a member (`#cloud-config`). It contains no CDKTF tokens, and is the same at each synthesis.
  *
- * @throws DefinitionError if a value cannot be written safely, or if the text is larger than {@link
- * USER_DATA_LIMIT_BYTES}
+ * @throws DefinitionError if a value cannot be written safely, or if the text is larger than
+ * {@link USER_DATA_LIMIT_BYTES}
  */
 export function renderUserData(cluster: AwsCluster, member: Member): string {
   const userData = renderTemplate("cloud-config.yaml", {
@@ -81,7 +82,7 @@ function needsTimeServer({ aws: { image, amiId } }: AwsCluster): boolean {
 }
 
 /**
- * All files on the machine, from user data and from the bucket.
+ * Renders all files of a member on AWS, from user data and from the bucket.
  *
  * @throws DefinitionError with each value that cannot be written safely
  */
@@ -89,7 +90,7 @@ export function renderMemberFiles(cluster: AwsCluster, member: Member): MachineF
   return [...renderUserDataFiles(cluster, member), ...programs()];
 }
 
-/** The files that user data writes. */
+/** Renders the files that user data writes. */
 export function renderUserDataFiles(cluster: AwsCluster, member: Member): MachineFile[] {
   const { name, etcd, aws } = cluster;
   refuseUnwritable([
@@ -116,7 +117,7 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
   ];
 }
 
-/** The files for `aws.cloudInit`: a unit for packages and commands, and the user's own files. */
+/** Renders the files for `aws.cloudInit`: a unit for packages and commands, and the user's own files. */
 export function renderAdditions({ write_files: files, packages, runcmd }: CloudInit): MachineFile[] {
   const userFiles = files.map(({ path, content, permissions }) => ({ path, content, mode: permissions }));
   if (packages.length + runcmd.length === 0) return userFiles;
@@ -128,7 +129,7 @@ export function renderAdditions({ write_files: files, packages, runcmd }: CloudI
   return [unitFile("etcd-additions.service"), programFile(MACHINE.additionsScript, script), ...userFiles];
 }
 
-/** The files that `up` copies to a machine over SSH, without etcd and the certificates. */
+/** Renders the files that `up` copies to a machine over SSH, without etcd and the certificates. */
 export function renderSshFiles(
   cluster: SshCluster,
   member: Member,
@@ -147,7 +148,10 @@ export function renderSshFiles(
   ];
 }
 
-/** For login shells, so that `etcdctl endpoint health` connects to the member on this machine with its certificate. */
+/**
+ * Renders a profile script for login shells, so that `etcdctl endpoint health` connects to the member on this machine
+ * with its certificate.
+ */
 function renderEtcdctlProfile({ tls }: Pick<Cluster, "tls">, member: Member): MachineFile {
   const variables = [["ETCDCTL_ENDPOINTS", member.clientUrl]];
   if (tls !== undefined) {

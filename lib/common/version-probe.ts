@@ -4,7 +4,10 @@ import { TLSSocket, type ConnectionOptions, type SecureContext } from "node:tls"
 
 const MAX_REPLY_BYTES = 4096;
 
-/** Node's codes of the alerts about a client certificate; etcd 3.4 sends 42 for all of them. RFC 8446, 6.2. */
+/**
+ * Matches Node's error codes for TLS alerts about a client certificate; etcd 3.4 sends 42 for all of them. RFC 8446,
+ * 6.2.
+ */
 const ABOUT_CERTIFICATE =
   /^ERR_SSL_[\w/]+_ALERT_(?:BAD_CERTIFICATE|UNSUPPORTED_CERTIFICATE|CERTIFICATE_(?:REVOKED|EXPIRED|UNKNOWN|REQUIRED)|UNKNOWN_CA|ACCESS_DENIED)$/;
 
@@ -24,11 +27,14 @@ export function watchForRejection(socket: TLSSocket): (code: string | undefined)
   return (code = "") => isServerDone || ABOUT_CERTIFICATE.test(code);
 }
 
-/** `silent`: the request timed out. `closed`: the connection ended earlier, without an HTTP response. */
+/**
+ * The outcome of `GET /version`. `silent`: the request timed out. `closed`: the connection ended earlier, without an
+ * HTTP response.
+ */
 export type VersionReply = "etcd" | "other" | "silent" | "closed";
 
 export interface VersionOptions {
-  /** @default - plain text */
+  /** TLS context of the request. @default - plain text */
   readonly tls?: SecureContext | undefined;
   /** Address of this machine from which to connect. @default - chosen by the system */
   readonly localAddress?: string;

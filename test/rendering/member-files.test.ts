@@ -13,7 +13,7 @@ import {
   USER_DATA_LIMIT_BYTES,
   USER_DATA_PATTERNS,
   renderUserDataFiles,
-} from "../../lib/rendering/user-data";
+} from "../../lib/rendering/member-files";
 import { aws, local, REGION, TLS } from "../support/definitions";
 import { NASTY_VALUES } from "./support/nasty-values";
 
