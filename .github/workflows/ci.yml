@@ -37,6 +37,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          # The drill package-update needs the tags.
+          fetch-depth: 0
       - uses: hashicorp/setup-terraform@v3
         with:
           terraform_version: 1.11.4

@@ -4,52 +4,72 @@ import { S3Bucket } from "@cdktf/provider-aws/lib/s3-bucket";
 import { App, TerraformStack } from "cdktf";
 import { expect, test } from "vitest";
 import { ensurePki, EtcdCluster } from "../../../lib";
+import { hasManagedPki, type AwsCluster, type Cluster } from "../../../lib/cluster/cluster";
 import { buildApp } from "../../support/build-app";
-import { defaultCluster, REGION } from "../../support/definitions";
+import { aws, defaultCluster, REGION, VARIANTS } from "../../support/definitions";
 import { addCertificates, onlyStack, Synthesized } from "../../support/synthesized";
 import { useProject } from "../../support/use-project";
 import { pinned } from "./pinned";
 
 useProject();
 
-const TYPES = ["aws_ebs_volume", "aws_kms_key", "aws_network_interface", "aws_s3_bucket"];
-
 const ADVICE =
-  "A changed address deletes the resource and its data. Do not edit the list. Undo the change, or add a `moved` " +
-  "block with `resource.moveFromId(OLD_ADDRESS)`. Compute the old address: it depends on the member's name, " +
-  "and in a user's stack on the construct's path. Only a new resource gets a new line";
+  "A rename needs a `moved` block. Otherwise, Terraform replaces the resource, which can delete data or stop all " +
+  "members at once. Do not edit the list: undo the change, or call `resource.moveFromId(OLD_ADDRESS)`. Compute the " +
+  "old address: it depends on the member's name, and in a user's stack on the construct's path. " +
+  "Only a new resource gets a new line";
 
-async function stackOfClusterYaml(): Promise<TerraformStack> {
-  const cluster = defaultCluster("aws");
+const ON_AWS = [
+  defaultCluster("aws"),
+  ...Object.values(VARIANTS).map((variant) => aws({ members: 1, ...variant })),
+];
+
+async function stackOfClusterYaml(cluster: Cluster): Promise<TerraformStack> {
   await addCertificates(cluster);
   return onlyStack(await buildApp(cluster));
 }
 
-async function stackOfUser(): Promise<TerraformStack> {
+async function stackOfUser(cluster: AwsCluster): Promise<TerraformStack> {
   const stack = new TerraformStack(new App(), "platform");
   new AwsProvider(stack, "aws", { region: REGION });
-  await ensurePki(new EtcdCluster(stack, "etcd", { name: "locks" }).cluster);
+  const etcd = new EtcdCluster(stack, "etcd", { cluster });
+  for (const peer of ["10.1.0.0/16", "sg-0aaaaaaaaaaaaaaa1", "pl-12345678"]) {
+    etcd.allowFrom(peer);
+    if (cluster.members[0]?.metricsUrl !== undefined) etcd.allowMetricsFrom(peer);
+  }
+  if (hasManagedPki(cluster)) {
+    await ensurePki(cluster);
+    etcd.grantClient("app", "app-role");
+  }
   return stack;
 }
 
-/** The addresses of the resources that hold data. For a resource with a `moved` block, this is its old address. */
+/** The addresses of all resources. For a resource with a `moved` block, this is its old address. */
 function originalAddresses(stack: TerraformStack): string[] {
-  const synthesized = Synthesized.of(stack);
-  const { moved = [] } = synthesized.json;
-  return TYPES.flatMap((type) => Object.keys(synthesized.resources(type)).map((name) => `${type}.${name}`))
-    .map((address) => moved.find(({ to }) => to === address)?.from ?? address)
-    .sort();
+  const { resource = {}, moved = [] } = Synthesized.of(stack).json;
+  return Object.entries(resource)
+    .flatMap(([type, byName]) => Object.keys(byName).map((name) => `${type}.${name}`))
+    .map((address) => moved.find(({ to }) => to === address)?.from ?? address);
 }
 
-test.each([
-  ["cluster.yaml", "addresses-cluster-yaml.txt", stackOfClusterYaml],
-  ["a user's stack", "addresses-own-stack.txt", stackOfUser],
-])("%s: resources that hold data keep their addresses", async (_, list, createStack) => {
-  expect(originalAddresses(await createStack()), ADVICE).toEqual(pinned(list));
-});
+async function expectPinned<C>(
+  list: string,
+  clusters: readonly C[],
+  createStack: (cluster: C) => Promise<TerraformStack>,
+): Promise<void> {
+  const addresses: string[] = [];
+  for (const cluster of clusters) addresses.push(...originalAddresses(await createStack(cluster)));
+  expect([...new Set(addresses)].sort(), `${ADVICE} in ${list}`).toEqual(pinned(list));
+}
+
+test("cluster.yaml: all resources keep their addresses", () =>
+  expectPinned("addresses-cluster-yaml.txt", [...ON_AWS, defaultCluster("local")], stackOfClusterYaml));
+
+test("a user's stack: all resources keep their addresses", () =>
+  expectPinned("addresses-own-stack.txt", ON_AWS, stackOfUser));
 
 test("moveFromId: keeps the pinned address of a renamed resource, as the advice says", async () => {
-  const stack = await stackOfClusterYaml();
+  const stack = await stackOfClusterYaml(defaultCluster("aws"));
   new S3Bucket(stack, "renamed").moveFromId("aws_s3_bucket.original");
   const addresses = originalAddresses(stack);
   expect(addresses).toContain("aws_s3_bucket.original");

@@ -158,7 +158,8 @@ export async function useOwnStack(project: AwsProject): Promise<void> {
   await project.write("cdktf.json", cdktfJson(project.folder, [join(project.folder, "main.js")]));
 }
 
-function cdktfJson(folder: string, files: readonly string[] = APP): string {
+/** The text of a project's `cdktf.json`, whose app is Node with these files as its arguments. */
+export function cdktfJson(folder: string, files: readonly string[] = APP): string {
   const app = ["node", ...files.map((path) => quoteForShell(relative(folder, path)))].join(" ");
   return JSON.stringify({ language: "typescript", app, projectId: "aws", sendCrashReports: "false" });
 }

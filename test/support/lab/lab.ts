@@ -34,7 +34,7 @@ import { StateFollower } from "./state-follower";
 const PEER_PORT = 2380;
 
 /** Time limit for the check at the end of a deploy. */
-const DEPLOY_TIMEOUT = { [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` } as const;
+export const DEPLOY_TIMEOUT = { [TIMEOUT_VARIABLE]: `${HANG_MS / 1000}s` } as const;
 
 export interface Verification {
   readonly code: number | null;

@@ -15,6 +15,7 @@ const LONGEST = [
   "test/e2e/aws/lost-zone",
   "test/e2e/aws/session-manager",
   "test/e2e/aws/upgrades",
+  "test/e2e/aws/package-update",
   "test/e2e/aws/kernel",
   "test/tour/",
   "test/e2e/aws/cluster",
