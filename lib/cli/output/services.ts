@@ -133,7 +133,7 @@ export function logRegistration(registration: Registration): void {
     log(`not registered: ${reason}; retrying`);
 
     const prefix = quoteForShell(key.slice(0, key.lastIndexOf("/") + 1));
-    const needsGrant = `the user must be allowed to read and write below ${prefix}: see \`cdktf-etcd grant --help\``;
+    const needsGrant = `the user must be allowed to read and write below ${prefix}: see \`cdktf-etcd grant --help\`. A certificate without a common name needs --user`;
     const advice = isDenied ? needsGrant : remedy;
     if (advice !== undefined && !hasBeenRegistered) log(advice, "  ");
   });

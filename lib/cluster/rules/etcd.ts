@@ -53,10 +53,17 @@ export const etcdRules: readonly Rule[] = [
       );
     }
   },
+  function* sha256NeedsRelease({ etcd }) {
+    // The checksum would no longer match after an update of this package has changed the default release.
+    if (etcd.release === undefined && (etcd.sha256?.amd64 ?? etcd.sha256?.arm64) !== undefined) {
+      yield issueAt("etcd.sha256", "requires etcd.release", "set etcd.release, or remove etcd.sha256");
+    }
+  },
   function* sha256MatchesRelease({ etcd }) {
     // A custom mirror may have custom builds.
     if (etcd.downloadBaseUrl !== DEFAULT_DOWNLOAD_BASE_URL) return;
-    const release = etcd.release ?? DEFAULT_RELEASE;
+    const { release } = etcd;
+    if (release === undefined) return;
     for (const architecture of ["amd64", "arm64"] as const) {
       const given = etcd.sha256?.[architecture];
       const pinned = pinnedSha256(release, architecture);

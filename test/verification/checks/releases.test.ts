@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { EndpointProblem } from "../../../lib/client";
 import { defineCluster } from "../../../lib/cluster/define";
-import { parseVersion } from "../../../lib/cluster/etcd-release";
+import { newestPinned, parseVersion } from "../../../lib/cluster/etcd-release";
 import type { CheckContext } from "../../../lib/verification/check";
 import {
   endOfSupport,
@@ -78,11 +78,12 @@ describe("known-releases", () => {
   });
 
   test("recommends releases that a definition for AWS accepts, one minor version at a time", () => {
+    const newest = newestPinned("3.5");
     expect(endOfSupport("3.4.23")?.remedy).toBe(
-      "Upgrade to 3.5.33. Save a snapshot first, and upgrade one minor version and one member at a time.",
+      `Upgrade to ${newest}. Save a snapshot first, and upgrade one minor version and one member at a time.`,
     );
-    expect(upgradePath("3.3.1")).toContain("Upgrade to 3.4, then to 3.5.33.");
-    expect(upgradePath("3.5.16")).toContain("Upgrade to 3.5.33, then to 3.6.");
+    expect(upgradePath("3.3.1")).toContain(`Upgrade to 3.4, then to ${newest}.`);
+    expect(upgradePath("3.5.16")).toContain(`Upgrade to ${newest}, then to 3.6.`);
     for (const outdated of ["3.3.1", "3.4.23", "3.5.16", "3.6.0"]) {
       const recommended = /(\d+\.\d+\.\d+)\. Save/.exec(upgradePath(outdated))![1]!;
       const aws = { region: "eu-central-1" };
