@@ -5,8 +5,8 @@ import { readBucket } from "./database-format";
 import type { Snapshot } from "./snapshot-file";
 
 /**
- * Returns the types of the alarms in a snapshot. Each key of the bucket `alarm` is an `AlarmMember` in Protocol
- * Buffers, whose last byte is the type.
+ * Returns the types of the alarms that were active when a snapshot was taken. etcd stores each alarm as a key in the
+ * bbolt bucket `alarm`: a protobuf `AlarmMember`, whose last byte is the type.
  */
 export async function alarmsIn({ file }: Snapshot): Promise<Set<"CORRUPT" | "NOSPACE">> {
   const keys = [...(await readBucket(file, "alarm")).keys()];

@@ -17,22 +17,25 @@ interface User {
 export interface Authentication {
   readonly isEnabled: boolean;
   readonly users: ReadonlyMap<string, User>;
-  /** The encoded permissions by the name of their role. */
+  /** Maps each role's name to its encoded permissions, which are only compared for equality. */
   readonly roles: ReadonlyMap<string, string>;
 }
 
-/** The etcd identity with which the restore runs. */
+/** The etcd login of the person who runs the restore. Used to warn them if the backup would lock them out. */
 export interface Operator {
-  /** The user of the password or the certificate; undefined if there is neither. */
+  /** The etcd user name, from the password login or the client certificate; undefined if there is neither. */
   readonly name: string | undefined;
   readonly hasPassword: boolean;
-  /** Commands that give the role root to the cluster's own client certificate; empty without the cluster's CA. */
+  /**
+   * Returns shell commands that grant the root role to the etcd user `operator`, given the users in the backup. Empty
+   * unless `cdktf-etcd pki` manages the cluster's certificates.
+   */
   readonly grantRoot: (users: readonly string[]) => readonly string[];
 }
 
 /**
- * Reads the users, the roles, and whether authentication is on from a database file. The buckets are in
- * https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/schema/bucket.go.
+ * Reads etcd's auth state from a database file: its users, its roles, and whether authentication is enabled. The bbolt
+ * buckets are defined in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/schema/bucket.go.
  */
 export async function readAuthentication(file: string): Promise<Authentication> {
   const read = async <T>(bucket: string, decode: (value: Buffer) => T): Promise<Map<string, T>> =>
@@ -63,8 +66,8 @@ function decodeUser(value: Buffer): User {
 }
 
 /**
- * Reads the users and roles of a running member. It uses a snapshot, because nothing else has the password hashes or
- * works without a quorum.
+ * Reads the users and roles of a running member. Unless there are no users, it downloads a snapshot for this, because
+ * etcd's auth API does not return password hashes, and needs a quorum.
  *
  * @returns undefined if the member's database is damaged
  * @throws {EndpointProblem}
@@ -97,7 +100,7 @@ export const listOf = (names: readonly string[]): string => joinAnd(names.toSort
 /**
  * Returns lines that describe how a restore changes authentication, users and roles.
  *
- * @param present undefined if it is unknown
+ * @param present the cluster's auth state before the restore; undefined if it is unknown
  * @param managed users that the restore creates if they are missing
  */
 export function describeChanges(

@@ -10,7 +10,7 @@ import type { Snapshot } from "./snapshot-file";
  * - `before-upgrade`: the state before a change to another minor version.
  * - `no-quorum`: from a member that may have been out of date.
  * - `suspect`: from a member whose data may be corrupt.
- * - `imported`: the file of `restore --from`.
+ * - `imported`: a file that the user passed to `restore --from`.
  */
 export type BackupKind =
   "regular" | "before-restore" | "before-upgrade" | "no-quorum" | "suspect" | "imported";
@@ -20,7 +20,10 @@ export interface BackupFacts {
   /** When the backup was taken, as ISO 8601 in UTC with whole seconds: `2026-12-25T14:05:00Z`. */
   readonly time: string;
   readonly member: string;
-  /** Revision up to which the backup has all writes. It may have a few later ones: see `MAX_INSPECTED_KEYS`. */
+  /**
+   * Revision up to which the backup has all writes. A backup with more than `MAX_INSPECTED_KEYS` keys may contain a few
+   * newer writes too, because its revision can be read before the snapshot is taken.
+   */
   readonly revision: number;
   /** Number of keys. Before etcd 3.6, this may include old revisions and internal entries. */
   readonly keys: number;
@@ -36,8 +39,8 @@ export interface Backup extends BackupFacts {
 }
 
 /**
- * Returns a backup's file name, for example `20261225T140500Z_r3214_k120_v3.6.14_etcd-0.db.gz`. Kinds other than
- * `regular` are a prefix.
+ * Returns a backup's file name, for example `20261225T140500Z_r3214_k120_v3.6.14_etcd-0.db.gz`. Unless the backup's
+ * kind is `regular`, the name starts with the kind, as in `before-upgrade_`.
  */
 export function backupName({ kind, time, revision, keys, release, member }: BackupFacts): string {
   const prefix = kind === "regular" ? "" : `${kind}_`;
@@ -58,13 +61,16 @@ export function parseBackupName(name: string): BackupFacts | undefined {
   return { kind: kind as BackupKind, time, member, revision: Number(revision), keys: Number(keys), release };
 }
 
-/** Whether both describe the same backup. An imported file's time is ignored, because a new download changes it. */
+/**
+ * Whether `known` and `given` describe the same backup: same revision, key count and time. The time is ignored if
+ * `given` is an imported file, because it may be the file's modification time, which changes with each download.
+ */
 export const isSameBackup = (known: BackupFacts, given: BackupFacts): boolean =>
   known.revision === given.revision &&
   known.keys === given.keys &&
   (given.kind === "imported" || known.time === given.time);
 
-/** Where the backups of one cluster are. Failures are `ExternalError`s. */
+/** Storage for one cluster's backups, such as a folder or an S3 bucket. Its methods fail with `ExternalError`. */
 export interface BackupStore {
   /** The store's folder or URL, for messages. */
   readonly location: string;
@@ -73,10 +79,10 @@ export interface BackupStore {
   /**
    * Writes the compressed backup to a new file with mode 0600.
    *
-   * @param offsetBytes how much of its start to skip. @default 0
+   * @param offsetBytes number of bytes to skip at the start of the backup. @default 0
    */
   download(backup: Backup, file: string, offsetBytes?: number): Promise<void>;
-  /** Stores a compressed and checked snapshot. It is listed only when it is complete. */
+  /** Adds a verified, gzipped snapshot file to the store. `list` shows it only once it is completely written. */
   add(file: string, facts: BackupFacts): Promise<Backup>;
   /** Returns the store's problems for `verify`, e.g. that the backups are on the members' own disks. */
   problems?(): Promise<readonly BackupProblem[]>;
@@ -84,13 +90,13 @@ export interface BackupStore {
 
 export type BackupProblem = BackupReport["problems"][number];
 
-/** The record of a restore. It is stored as JSON outside of etcd. */
+/** The parameters and progress of a restore. Saved as JSON outside etcd, so that an interrupted restore can resume. */
 export interface Restore {
-  /** The backup to restore. It is always in the store, even if it came from a file. */
+  /** The backup to restore. A file that the user supplied is first added to the backup store. */
   readonly backup: Backup;
   /** The new `--initial-cluster-token`, which also identifies the restore. It is safe in file names. */
   readonly token: string;
-  /** Hash of the names and peer URLs that the new data contains. */
+  /** Hash of the restored members' names and peer URLs. An interrupted restore resumes only if they are unchanged. */
   readonly members: string;
   /** Revision of the restored cluster. */
   readonly revision: number;
@@ -103,32 +109,47 @@ export interface Restore {
    * - `switching`: members may have the new data.
    */
   readonly phase: "stopping" | "switching" | "done";
-  /** Whether an earlier restore ended while `switching`, so that members may have different data. */
+  /**
+   * Whether this restore supersedes one that was interrupted while it swapped the data directories. If so, the members
+   * may not all have the same data.
+   */
   readonly replacesUnfinished?: boolean | undefined;
-  /** Name of the backup that undoes the restore. */
+  /** Name of the pre-restore backup, which holds the replaced data. Restoring that backup undoes this restore. */
   readonly undo?: string | undefined;
-  /** Name of the backup taken while the members still ran. It serves as `undo` until their final state is saved. */
+  /**
+   * Name of the pre-restore backup that was taken while the members were still running. It lacks any writes between
+   * that snapshot and their shutdown.
+   */
   readonly liveUndo?: string | undefined;
-  /** Whether the replaced data is kept only in the old data directories. */
+  /** Whether the pre-restore backup is skipped (`--without-undo`). The old data directories are still kept. */
   readonly withoutUndo?: boolean | undefined;
-  /** The databases with writes that `undo` lacks so far, newest first. */
+  /** The stopped members' databases that may be newer than the pre-restore backup, newest first. */
   readonly unsaved?: readonly OldDatabase[] | undefined;
-  /** Whether too many members were killed or damaged, so that the last writes may only be in their write-ahead logs. */
+  /**
+   * Whether the pre-restore backup may lack the last writes, because members were killed or their databases are
+   * damaged. Those writes may then exist only in the old write-ahead logs.
+   */
   readonly undoMayLackWrites?: boolean | undefined;
-  /** `undo` of the first of the unfinished restores that this one replaces. */
+  /**
+   * Name of the backup of the original data, if this restore follows one or more interrupted restores. It is the
+   * pre-restore backup that the first of them took.
+   */
   readonly firstUndo?: string | undefined;
 }
 
 /** The file `member/snap/db` of a member that a restore has stopped. */
 export interface OldDatabase {
   readonly member: string;
-  /** Address of the member's machine over SSH, where a former machine can have the same member name. */
+  /**
+   * Address of the member's machine (SSH target only). It tells apart an old and a new machine with the same member
+   * name.
+   */
   readonly address?: string | undefined;
   /** The database's revision, as its machine reports it; undefined if the database is empty or damaged. */
   readonly revision?: number | undefined;
 }
 
-/** Parses the output of `last_revision` on a machine. Returns undefined if it is not a revision. */
+/** Parses the etcd revision that a script on a member's machine (`last_revision`) prints; undefined if invalid. */
 export const parseRevision = (output: unknown): number | undefined =>
   typeof output === "string" && /^\d{1,15}\s*$/.test(output) ? Number(output) : undefined;
 
@@ -139,12 +160,12 @@ export interface StoppedMember {
 }
 
 /**
- * How a member's etcd has ended. It keeps the next file of its log as `member/wal/*.tmp`, and deletes that when it
- * stops cleanly (`filePipeline` in server/storage/wal).
+ * Whether a stopped etcd shut down cleanly, was killed, or has no data. A leftover `member/wal/*.tmp` file shows a
+ * kill, because etcd deletes that file on a clean shutdown (`filePipeline` in server/storage/wal).
  */
 export type StopState = "clean" | "killed" | "no-data";
 
-/** Returns how a member's etcd has ended, from the names of the files in `member/wal`. */
+/** Returns whether a stopped etcd shut down cleanly, was killed or has no data, from the file names in `member/wal`. */
 export function stopStateOf(names: readonly string[]): StopState {
   const has = (ending: string): boolean => names.some((name) => name.endsWith(ending));
   if (!has(".wal")) return "no-data";
@@ -152,33 +173,42 @@ export function stopStateOf(names: readonly string[]): StopState {
 }
 
 /**
- * Restores the members of a cluster. The order of the calls is `prepare`, `write` (stopping), `stop`, `write`
- * (switching), `start`, `write` (done), `copyOldDatabase`, and `write` (done) with the final undo. Without a live
- * snapshot from a member with a quorum, `copyOldDatabase` directly follows `stop`.
+ * The operations on the members' machines that a restore needs. Each target (local, SSH, AWS) implements them.
  *
- * After an interruption, the next run repeats `start` if the phase is `switching`. In any other phase, or for a
- * different backup, it begins again with a new token. Before that, it may call `copyOldDatabase` and `write` for the
- * last restore, to complete its undo.
+ * A restore calls `prepare`, `stop` and `start`, and after each one saves its new phase with `write`: `stopping`,
+ * `switching`, `done`. If the pre-restore backup lacks writes, it then calls `copyOldDatabase` to back them up, and
+ * `write` again. If no member with a quorum provided a pre-restore backup, `copyOldDatabase` directly follows `stop`.
+ *
+ * After an interruption in the phase `switching`, the next run repeats `start`. In any other phase, or for a different
+ * backup, it starts over with a new cluster token. Before that, it may call `copyOldDatabase` and `write` to complete
+ * the interrupted run's pre-restore backup.
  */
 export interface RestoreMachines {
   /** The members to restore. @default - those of the definition */
   readonly members?: readonly { readonly name: string }[];
-  /** Size of the largest present database. Until `prepare` has ended, it may be 0 for unknown. */
+  /** Size of the largest member database before the restore. May be 0 (unknown) until `prepare` has finished. */
   readonly databaseBytes: number;
   write(restore: Restore): Promise<void>;
   /**
-   * Creates the new data directory of each member beside the one in use, and deletes those prepared for other tokens.
+   * Restores the snapshot into a new data directory for each member, next to the directory in use. Deletes directories
+   * that earlier restore attempts prepared.
    */
   prepare(restore: Restore, snapshot: Snapshot): Promise<void>;
-  /** Stops all members, including those that are no longer defined, and the leader last. Scans no database. */
+  /**
+   * Stops all members, the leader last, including members that are no longer in the definition. Returns how each one
+   * shut down, and its database's revision. The cluster is down by then, so this must not scan whole databases.
+   */
   stop(restore: Restore): Promise<readonly StoppedMember[]>;
   /**
-   * Moves the old data aside and the new data in, where this is not done yet, and starts all members without their
-   * initial corruption check.
+   * Swaps each member's data directory for the restored one, unless already swapped, and keeps the old directory. Then
+   * starts all members, skipping etcd's initial corruption check.
    */
   start(restore: Restore, timeoutMs: number): Promise<void>;
-  /** Returns where `start` has moved the old data, for messages. */
+  /** Returns the location of the data directories that a restore has moved aside, for use in messages. */
   oldDataOf(restore: Restore): string;
-  /** Copies a member's old database to a new file with mode 0600, whether or not `start` has moved it aside. */
+  /**
+   * Copies a member's pre-restore database to a new local file with mode 0600. Works both before and after the data
+   * directories are swapped.
+   */
   copyOldDatabase(restore: Restore, database: OldDatabase, file: string): Promise<void>;
 }

@@ -30,14 +30,19 @@ export const isDatabase = (start: Buffer): boolean =>
  * https://www.rfc-editor.org/rfc/rfc1952#section-2.3.1
  */
 export const GZIP_SIZE_BYTES = 4;
-/** The smallest page size. bbolt uses the system's page size, which is a multiple of this. */
+/** The smallest page size of a bbolt database. bbolt uses the system's page size, which is a multiple of this. */
 const PAGE_BYTES = 4096;
 
-/** Whether a compressed snapshot can end with these bytes. About one in 4096 truncated files passes by chance. */
+/**
+ * Whether the last 4 bytes of a gzip file, which hold the uncompressed size, fit an etcd snapshot: whole pages plus a
+ * checksum. This is a cheap test for truncation, which about one in 4096 truncated files passes by chance.
+ */
 export const isEndOfSnapshot = (end: Buffer): boolean =>
   end.length === GZIP_SIZE_BYTES && end.readUInt32LE() % PAGE_BYTES === CHECKSUM_BYTES;
 
-/** Result of verifying a checksum. `no-checksum` means a copy of a database file, which cannot be verified. */
+/**
+ * Result of verifying a snapshot's checksum. `no-checksum` means a plain copy of etcd's database file, which has none.
+ */
 type ChecksumState = "whole" | "broken" | "no-checksum";
 
 export async function checksumState(path: string, signal: AbortSignal): Promise<ChecksumState> {
@@ -64,7 +69,7 @@ export async function checksumState(path: string, signal: AbortSignal): Promise<
 async function verifyChecksum(content: AsyncIterable<Buffer>): Promise<ChecksumState> {
   const hash = createHash("sha256");
   let size = 0;
-  /** The last bytes so far, which may be the checksum. */
+  /** The last 32 bytes read so far. They are not hashed yet, because the final 32 bytes are the checksum itself. */
   let last = Buffer.alloc(0);
   for await (const chunk of content) {
     const bytes = Buffer.concat([last, chunk]);
@@ -83,6 +88,8 @@ export const firstBytes = (path: string): Promise<Buffer> => readBytes(path, 0, 
 /** Whether a file starts with gzip's magic number: https://www.rfc-editor.org/rfc/rfc1952#page-5 */
 export const isGzip = (start: Buffer): boolean => start[0] === 0x1f && start[1] === 0x8b;
 
-/** Whether zlib reported the error: https://nodejs.org/api/zlib.html#zlib-constants */
+/**
+ * Whether an error comes from zlib, which indicates damaged gzip data: https://nodejs.org/api/zlib.html#zlib-constants
+ */
 export const isDamagedGzip = (error: unknown): boolean =>
   (error as NodeJS.ErrnoException).code?.startsWith("Z_") === true;

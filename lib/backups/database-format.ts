@@ -5,14 +5,17 @@
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";
 
-/** Offsets in a meta page. These are the first two pages of the file. */
+/** Byte offsets of the fields in a bbolt meta page. A database file starts with two meta pages. */
 const META = { pageSize: 24, rootPage: 32, pageCount: 56, transaction: 64, end: 72 };
-/** Offsets in any page. */
+/** Byte offsets of the fields in a bbolt page header. */
 const PAGE = { flags: 8, count: 10, overflow: 12, elements: 16 };
-/** Offsets in an element of a page. */
+/** Byte offsets of the fields in a bbolt page element, which locates one key and its value or child page. */
 const ELEMENT = { position: 4, keySize: 8, valueSize: 12, child: 8, end: 16 };
 const BRANCH_FLAG = 1;
-/** Offset of the page within an inline bucket. A bucket starts with the ID of its root page, which is 0 if inline. */
+/**
+ * Byte offset of the page that a small ("inline") bbolt bucket embeds after its header. The header starts with the ID
+ * of the bucket's root page, which is 0 for an inline bucket.
+ */
 const INLINE_PAGE = 16;
 
 /** Reads a range of a file. Returns fewer bytes at the end of the file. */
@@ -70,8 +73,8 @@ async function readPage(file: string, pageSize: number, id: bigint): Promise<Buf
 }
 
 /**
- * Reads a database's storage version, which etcd 3.6 and later write. etcd 3.5 ignores it, and would start with data of
- * a later release.
+ * Reads the storage format version from a database file; undefined before etcd 3.6. Needed to reject data that is too
+ * new, because etcd 3.5 does not check this version itself.
  */
 export async function storageVersion(file: string): Promise<string | undefined> {
   const version = (await readBucket(file, "meta")).get("storageVersion")?.toString() ?? "";

@@ -20,8 +20,8 @@ import {
 } from "./snapshot-file";
 
 /**
- * Names of the temporary etcd's Unix sockets. etcd requires `host:port` even for these, and uses it as a file name in
- * its working directory.
+ * Unix socket names for the temporary etcd that tests a backup. etcd requires the form `host:port` even for sockets,
+ * and uses it as a file name in its working directory.
  */
 const SOCKETS = { client: "localhost:1", peer: "localhost:2", metrics: "localhost:3" };
 const MEMBER = { name: "drill", peerUrl: `unix://${SOCKETS.peer}` };
@@ -41,8 +41,11 @@ const MAX_SOCKET_PATH_BYTES = 103;
 const POLL_MS = 50;
 
 /**
- * Loads a snapshot into a temporary etcd, and compares its revision and number of keys. This etcd listens only on
- * sockets in a private folder. The numbers are from its metrics, which need no user even with authentication.
+ * Test-restores a snapshot into a temporary etcd, and returns the revision and key count that etcd loaded. Throws if
+ * they do not match the snapshot's.
+ *
+ * The temporary etcd listens only on Unix sockets in a private folder. The numbers come from its metrics, which need no
+ * login even if authentication is enabled.
  *
  * @throws {ExternalError} if the cluster's release cannot load the snapshot
  */

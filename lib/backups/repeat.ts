@@ -5,7 +5,10 @@ import { backupName, isSameBackup, parseBackupName, type BackupFacts, type Resto
 import { AccessDeniedError } from "./take";
 import { hasUnsaved, undoAdvice, type UndoContext } from "./undo";
 
-/** Returns why restoring this backup after `last` is probably a mistake, or undefined if it is not. */
+/**
+ * Returns why restoring a backup is probably a mistake, or undefined if it is not. Either the previous restore (`last`)
+ * has already restored it, or it is an incomplete backup of the data that `last` replaced.
+ */
 export async function findMistake(
   facts: BackupFacts,
   last: Restore,
@@ -29,13 +32,19 @@ export function mistakeError(mistake: string, last: Restore, context: UndoContex
   });
 }
 
-/** Returns a restore's undo backups that lack the last writes. An interrupted run may have printed their names. */
+/**
+ * Returns the pre-restore backups of `last` that lack the final writes before the members stopped. A user might try to
+ * restore one, because an interrupted run may have printed its name.
+ */
 function incompleteUndos(last: Restore): BackupFacts[] {
   const names = [last.liveUndo, last.undo].filter((name) => name !== last.undo || hasUnsaved(last));
   return names.flatMap((name) => parseBackupName(name ?? "") ?? []);
 }
 
-/** Whether the restored cluster has a quorum. If not, the same backup may be the only way to recover. */
+/**
+ * Whether the cluster serves the restored data with a quorum. If it does not, repeating the restore is allowed, because
+ * that may be the only way to recover.
+ */
 async function isServing({ revision }: Restore, { withClient, io }: UndoContext): Promise<boolean> {
   try {
     const members = await withClient((client) => io.sourceMembers(client));

@@ -6,12 +6,15 @@ import { futureWarnings, isInFuture, oldestFirst } from "./select";
 import { temporaryFile, withTemporaryFolder } from "./snapshot-file";
 
 /**
- * Size up to which `verify` downloads a whole backup. It may run every minute, so it reads only the end of larger
- * backups. `maintain` tests the whole file.
+ * Largest backup that the `verify` command downloads completely. `verify` may run every minute, so it reads only the
+ * end of larger backups. The `maintain` command tests the whole file.
  */
 const MAX_DOWNLOAD_BYTES = 2 ** 20;
 
-/** Checks the latest regular backup, and returns the result with the store's problems, for `verify`. */
+/**
+ * Builds the backup report for `verify`: the time and integrity of the latest regular backup, and any problems of the
+ * backup store.
+ */
 export async function reportBackups(
   store: BackupStore,
   isHourly: boolean,

@@ -46,13 +46,13 @@ import {
 import { offerWithoutUndo, UndoError } from "./undo-error";
 
 export interface RestoreRequest extends BackupQuery {
-  /** Snapshots or members' databases on this machine. The one with the highest revision is restored. */
+  /** Paths of local snapshot or database files to restore from. The file with the highest revision is used. */
   readonly files?: readonly [string, ...string[]] | undefined;
   /** Whether to begin anew, instead of continuing an unfinished restore or refusing to repeat a finished one. */
   readonly startOver?: boolean | undefined;
 }
 
-/** How a restore reaches files and etcd. A simulation replaces it with a model. */
+/** The file and etcd operations of a restore, grouped so that simulation tests can replace them. */
 const IO = { ...UNDO_IO, fetchSnapshot, unpack, requireTemporarySpace, review, untilServing };
 export type RestoreIo = typeof IO;
 type Context = RestoreContext & { readonly io: RestoreIo };
@@ -80,10 +80,10 @@ export function unfinishedRestoreError(record: Restore): ExternalError {
 }
 
 /**
- * Replaces the data of all members, or continues an interrupted restore. Nothing is deleted.
+ * Restores all members from a backup, or resumes an interrupted restore. The old data directories are kept.
  *
- * @param last the latest restore, read while the caller holds the cluster's lock
- * @throws {UsageError} if it would repeat a finished restore, or restore an incomplete undo
+ * @param last the saved progress of the previous restore, read while the caller holds the cluster's lock
+ * @throws {UsageError} if it would repeat a finished restore, or restore a pre-restore backup that lacks writes
  */
 export async function restore(
   request: RestoreRequest,
@@ -199,9 +199,11 @@ async function openSource(
 }
 
 /**
- * Unpacks the files, and returns the one with the highest revision. In a tie, the last file wins: granting a lease or
- * changing a user does not raise the revision, and the member that stopped last has seen the most. A damaged file is an
- * error, because it may be the latest one.
+ * Unpacks snapshot or database files, and returns the one with the highest revision. Throws if any file is damaged,
+ * because that file may be the newest.
+ *
+ * In a tie, the last file wins, as it is assumed to come from the member that stopped last. It may have newer leases or
+ * users, which do not raise the revision.
  */
 async function unpackLatest(
   [first, ...others]: readonly [string, ...string[]],
@@ -219,7 +221,10 @@ async function unpackLatest(
   return latest;
 }
 
-/** Prepares the new data directories and saves a live snapshot as the undo, while the members still serve. */
+/**
+ * Runs the part of a restore that needs no downtime: creates the new data directories, and backs up the current data.
+ * Returns the new restore's parameters, and the outcome of that backup.
+ */
 async function prepare(
   { snapshot, facts, presentRevision }: Review,
   revision: number,
@@ -256,7 +261,10 @@ async function prepare(
   return [requireHigherRevision({ ...record, undo: running.undo, liveUndo: running.undo }), running];
 }
 
-/** Completes and prints the undo of an interrupted restore, whose record is about to be replaced. */
+/**
+ * If the previous restore was interrupted, completes its pre-restore backup, and prints how to undo that restore. This
+ * is the last chance, because the new restore overwrites its saved progress.
+ */
 async function reportPrevious(previous: Restore, context: Context): Promise<Restore> {
   const hasIncompleteUndo = hasUnsaved(previous) && previous.withoutUndo !== true;
   if (previous.phase !== "switching" && !hasIncompleteUndo) return previous;
@@ -267,8 +275,8 @@ async function reportPrevious(previous: Restore, context: Context): Promise<Rest
 }
 
 /**
- * Refuses a restore whose revision a member has reached. The next run finds that revision in the members or the
- * record, and chooses a higher one if it can.
+ * Returns `record` unchanged, or throws if a member's old data has already reached the revision planned for the
+ * restored cluster. A rerun of the restore then chooses a higher revision if it can.
  */
 function requireHigherRevision(record: Restore, databases: readonly OldDatabase[] = []): Restore {
   const undo = parseBackupName(record.undo ?? "");
@@ -283,7 +291,11 @@ function requireHigherRevision(record: Restore, databases: readonly OldDatabase[
   });
 }
 
-/** Stops the members. Their final state is saved only after the restore, unless the restore depends on it. */
+/**
+ * Stops the members for a restore, and saves its progress. Their last writes are normally backed up after the restore,
+ * to shorten the outage. This function backs them up at once if no member with a quorum provided a pre-restore backup,
+ * or if a member's revision is unexpectedly high.
+ */
 async function stop(record: Restore, running: RunningState, context: Context): Promise<Restore> {
   const { machines, signal } = context;
   signal.throwIfAborted();
@@ -348,7 +360,7 @@ async function finish(record: Restore, { startOver }: RestoreRequest, context: C
   return result;
 }
 
-/** Runs a step. If it fails or is interrupted, adds `advice` on the cluster's state to the error's remedy. */
+/** Runs `step`. If it fails or is interrupted, appends `advice` to the error's suggested fix (`remedy`). */
 async function withAdvice<T>(advice: string, { signal }: RestoreContext, step: () => Promise<T>): Promise<T> {
   try {
     return await step();

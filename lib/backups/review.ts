@@ -29,20 +29,26 @@ export interface RestoreContext extends BackupContext, TimeLimit {
   readonly cluster: Cluster;
   readonly machines: RestoreMachines;
   readonly operator: () => Operator;
-  /** Hooks that check and update the restored etcd users, as the definition and `pki/` require. @default - none */
+  /** Hooks that check the etcd users in the backup, and update them after the restore. @default - none */
   readonly users?: RestoredUsers;
-  /** Whether to skip saving the present data and completing the undo of an earlier restore. @default false */
+  /** Whether to skip all backups of the data that a restore replaces (`--without-undo`). @default false */
   readonly withoutUndo?: boolean | undefined;
   /** Asks for confirmation, and throws unless the user agrees. */
   readonly confirm: () => Promise<void>;
 }
 
 export interface RestoredUsers {
-  /** Prints the applications that will be locked out, and throws if `auth: true` cannot be applied to the backup. */
+  /**
+   * Checks the backup's etcd users before the restore, and prints which applications will lose access. Throws if the
+   * users conflict with those that `auth: true` in the definition requires.
+   */
   review(snapshot: Snapshot, present?: Authentication): Promise<void>;
-  /** Applies `auth: true` to the restored cluster. */
+  /** Sets up authentication in the restored cluster if the definition has `auth: true`. */
   apply(): Promise<void>;
-  /** Prints the commands that give the applications their access back, and delete the users of removed members. */
+  /**
+   * Prints commands to run after the restore: for giving locked-out applications access again, and for deleting the
+   * etcd users of removed members.
+   */
   advise(): void;
 }
 
@@ -52,11 +58,14 @@ export interface Source {
 }
 
 export interface Review extends Source {
-  /** The cluster's revision, or 0 if it cannot be read. */
+  /** The cluster's revision before the restore, or 0 if it cannot be read. */
   readonly presentRevision: number;
 }
 
-/** Checks that the cluster can use the backup, and prints what will change. */
+/**
+ * Checks that a backup can be restored to this cluster, and prints what would change. Returns the snapshot to restore,
+ * which may have been defragmented, and the cluster's current revision.
+ */
 export async function review(
   { snapshot: original, facts }: Source,
   last: Restore | undefined,
@@ -127,7 +136,10 @@ async function fitIntoQuota(original: Snapshot, context: RestoreContext): Promis
   );
 }
 
-/** Returns the best source member with its users and roles; undefined if the members cannot be read. */
+/**
+ * Reads the cluster's state before a restore: the member best suited for a backup, and etcd's users and roles. Returns
+ * undefined if no member can be read.
+ */
 async function readPresentState(
   { kind }: BackupFacts,
   last: Restore | undefined,

@@ -3,34 +3,41 @@ import { ExternalError } from "../common/errors";
 import { backupName, MAX_REVISION, type Backup, type Restore } from "./backup";
 import type { RestoreContext, Review } from "./review";
 
-/** The bump that https://etcd.io/docs/v3.6/op-guide/recovery/ recommends. */
+/**
+ * A safe distance between the last known revision and that of a restored cluster, as recommended in
+ * https://etcd.io/docs/v3.6/op-guide/recovery/.
+ */
 const REVISION_GAP = 1_000_000_000;
-/** A margin of revisions: three years of 10,000 writes per second. */
+/** The number of revisions that three years of 10,000 writes per second create. Used as a safety margin. */
 const YEARS_OF_WRITES = 10 ** 12;
-/** Maximum number of implausible backup names to print. A member can store thousands of files. */
+/** Maximum number of backups to warn about for an implausibly high revision. There could be thousands. */
 const MAX_WARNINGS = 10;
 
 const leavesRoom = (revision: number): boolean => revision + YEARS_OF_WRITES <= MAX_REVISION;
 
 /**
- * The revision of a restored cluster. It follows the clock at 100,000 per second, which is faster than etcd can write.
- * So it is higher than all earlier ones even if they are unknown, because nothing is left but an old backup.
+ * Returns the revision at which a restored cluster starts, always above `highestKnown`. It is normally derived from the
+ * clock, at 100,000 revisions per second. etcd cannot write that fast, so the result exceeds the old cluster's last
+ * revision even if that is unknown.
  */
 export function restoredRevision(highestKnown: number, now = Date.now()): number {
   const byClock = (now - Date.UTC(2025, 0)) * 100;
   return byClock > highestKnown ? byClock : highestKnown + REVISION_GAP;
 }
 
-/** Whether a restore can go above this revision, and still leave room in the names of later backups. */
+/**
+ * Whether a restored cluster can start above `revision`, and still run for years before its revision outgrows the 15
+ * digits that backup file names allow.
+ */
 export function canBeExceeded(revision = 0): boolean {
   return leavesRoom(restoredRevision(revision));
 }
 
 /**
- * Chooses a revision above those of the members, the last restore, the snapshot and the stored backups. A member can
- * store a file with any name, so names that are far ahead of everything else only cause a warning.
+ * Chooses the restored cluster's revision: above those of the members, the last restore, the snapshot and the stored
+ * backups. An implausibly high revision in a backup's file name is ignored with a warning, because it may be forged.
  *
- * @throws {ExternalError} if the names of later backups could not hold the revision
+ * @throws {ExternalError} if the revision is too close to the 15-digit limit of backup file names
  */
 export async function chooseRevision(
   { snapshot, presentRevision }: Review,
@@ -58,7 +65,7 @@ export async function chooseRevision(
   });
 }
 
-/** The revision of a restore, or a higher one that it found in the stopped members. */
+/** Returns the highest revision known to an earlier restore: the one it assigned, or one in the data it replaced. */
 function highestSeenBy(restore: Restore, backups: readonly Backup[]): number {
   const undo = backups.filter((backup) => backupName(backup) === restore.undo);
   const found = [...undo, ...(restore.unsaved ?? [])];
@@ -67,7 +74,7 @@ function highestSeenBy(restore: Restore, backups: readonly Backup[]): number {
   return highestRevision([restore, ...usable]);
 }
 
-/** The highest revision, or 0. A store can have more backups than `Math.max` accepts arguments. */
+/** Returns the highest revision among `items`, or 0. Works for lists too long to spread into `Math.max`. */
 function highestRevision(items: readonly { readonly revision?: number | undefined }[]): number {
   return items.reduce((highest, { revision = 0 }) => Math.max(highest, revision), 0);
 }

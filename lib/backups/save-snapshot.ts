@@ -5,10 +5,16 @@ import { quotedCommand } from "../common/advice";
 import type { StepProgress } from "../common/heartbeat";
 import { humanizeBytes } from "../common/messages";
 
-/** Size from which a download is announced. Smaller snapshots arrive within seconds, even through a tunnel. */
+/**
+ * Minimum snapshot size for printing a message when its download starts. Smaller snapshots arrive within seconds, even
+ * through a tunnel.
+ */
 const ANNOUNCED_BYTES = 1_000_000;
 
-/** Saves the snapshot of one member, for as long as data arrives. After a failure, the file is incomplete. */
+/**
+ * Streams a member's snapshot to `file`. Times out only if no data arrives for `idleTimeoutMs`. A failure can leave an
+ * incomplete file.
+ */
 export function saveSnapshotOf(
   member: MemberClient,
   file: string,

@@ -6,7 +6,7 @@ import { DAY_MS } from "../common/time";
 import { backupName, type Backup, type BackupStore } from "./backup";
 
 export interface BackupQuery {
-  /** Name of a backup of any kind. @default - the latest regular one */
+  /** File name of the backup to select. @default - the latest backup of the kind `regular` */
   readonly name?: string | undefined;
   /** Point in time after which backups are ignored. */
   readonly at?: Date | undefined;
@@ -21,7 +21,10 @@ export async function oldestFirst(store: BackupStore): Promise<Backup[]> {
 /** How far in the future a backup may be dated. Clocks that differ by more are wrong. */
 const MAX_CLOCK_SKEW_MS = 300_000;
 
-/** Whether a backup is dated in the future. It is then forged or from a wrong clock, and would stay the latest. */
+/**
+ * Whether a backup is dated more than 5 minutes in the future, through forgery or a wrong clock. Such a backup must not
+ * count as the latest, or it would hide newer ones.
+ */
 export const isInFuture = ({ time }: Backup): boolean => Date.parse(time) > Date.now() + MAX_CLOCK_SKEW_MS;
 
 /** Returns one warning for all backups that are dated in the future; empty if there are none. */

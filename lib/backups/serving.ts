@@ -9,7 +9,10 @@ import { PROBE_KEY } from "./take";
 
 const POLL_MS = 200;
 
-/** Waits until all members serve the restored data, and compares it. */
+/**
+ * Waits until all members serve the restored data, and disarms alarms that came with the backup. Then throws if the
+ * members' data hashes differ; large databases are not hashed.
+ */
 export async function untilServing(
   revision: number,
   { withClient, signal, timeoutMs, onLine }: RestoreContext,

@@ -20,11 +20,11 @@ import { checksumState, firstBytes, isDamagedGzip, isDatabase, isGzip } from "./
 import { storageVersion, usedBytes } from "./database-format";
 import { UndoError } from "./undo-error";
 
-/** Timeout for etcdutl and the temporary etcd, long enough for the largest databases. */
+/** Timeout for running etcdutl or etcd on a snapshot, long enough for the largest databases. */
 export const TOOL_TIMEOUT_MS = 3_600_000;
 /**
- * Disk space needed besides the copies of the database. The temporary etcd allocates two files of 64 MB for its log,
- * and 16 MiB at the end of its database.
+ * Disk space that testing a backup in a temporary etcd needs, besides the copies of the database. etcd allocates two
+ * write-ahead log files of 64 MB, and 16 MiB at the end of its database.
  */
 const OVERHEAD_BYTES = 150_000_000;
 /** Buffer size for reading and compressing. With the default of 16 KiB, zlib mostly waits for the event loop. */
@@ -38,9 +38,9 @@ export interface Workspace extends StepProgress {
 
 type ToolContext = Pick<Workspace, "tools" | "signal">;
 
-/** A checked snapshot that has a checksum and is not compressed. */
+/** A local etcd snapshot file that has been verified. It is uncompressed, and ends with its checksum. */
 export interface Snapshot {
-  /** Name for messages. */
+  /** What the snapshot is called in messages, for example `the snapshot of etcd-0`. */
   readonly label: string;
   readonly file: string;
   readonly revision: number;
@@ -52,7 +52,7 @@ export interface Snapshot {
   readonly isDefragmented?: boolean;
 }
 
-/** Whether data of this release or format has a later minor version than the cluster, which cannot load it. */
+/** Whether `version` has a newer minor version than the given etcd binaries, which then cannot load its data. */
 export const isNewerThanTools = (version: string | undefined, { release }: EtcdTools): boolean =>
   version !== undefined &&
   parseRelease(version) !== undefined &&
@@ -87,7 +87,10 @@ export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>
   }
 }
 
-/** Like {@link explainSystemError}, and names the temporary folder if a disk is full. */
+/**
+ * Converts a file system error into an error for the user, like {@link explainSystemError}. If a disk is full, it adds
+ * how much room the temporary folder needs.
+ */
 export function explainFileError(what: string, error: unknown): unknown {
   const hasAdvice = error instanceof ExternalError && error.remedy !== undefined;
   if (hasAdvice || !reasonOf(error).includes("no space left on device")) {
@@ -101,11 +104,11 @@ export function explainFileError(what: string, error: unknown): unknown {
 }
 
 /**
- * Checks that the temporary folder has room for a restore. No step keeps more than two copies of a database, which may
- * not be compressible.
+ * Checks that the temporary folder has room for a restore: twice the size of the current database or of the backup,
+ * whichever is larger. That covers a file and its gzipped copy, even if the data does not compress.
  *
- * @param databaseBytes size of the present database
- * @param backup the unpacked backup, already in the folder; it is deleted before the present database is compressed
+ * @param databaseBytes size of the cluster's current database
+ * @param backup the unpacked backup, if it is already in the folder; it counts as one of the two copies
  * @throws {ExternalError} if the temporary folder is too small
  */
 export function requireTemporarySpace(databaseBytes: number, backup?: Snapshot): void {
@@ -129,7 +132,7 @@ export const temporaryFile = ({ folder }: Pick<Workspace, "folder">): string =>
 
 const readChunks = (file: string) => createReadStream(file, { highWaterMark: CHUNK_BYTES });
 
-/** The first bytes of formats that other backup tools write. */
+/** Archive formats that third-party backup tools write, each as name, offset and magic bytes in hexadecimal. */
 const ARCHIVES = [
   ["zip", 0, "504b0304"],
   ["zstd", 0, "28b52ffd"],
@@ -139,7 +142,7 @@ const ARCHIVES = [
 ] as const;
 
 /**
- * Copies and checks a snapshot or a member's database, which may be compressed with gzip.
+ * Copies a snapshot or etcd database file to the temporary folder, decompresses it if gzipped, and verifies it.
  *
  * @throws {ExternalError} with the reason why it cannot be used
  */
@@ -160,7 +163,10 @@ export async function unpack(source: string, label: string, workspace: Workspace
   return checkSnapshot(file, label, workspace);
 }
 
-/** Checks a temporary file, and appends a checksum if it is a copy of a database. */
+/**
+ * Verifies an uncompressed snapshot file, and returns its revision, key count and size. A plain copy of etcd's database
+ * file has no checksum, so one is appended to `file`.
+ */
 export async function checkSnapshot(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
   const { signal } = workspace;
   workspace.onStep?.(`checking ${label}`);
@@ -233,12 +239,12 @@ async function readStatus(file: string, label: string, workspace: Workspace): Pr
   };
 }
 
-/** The cause in the output of etcd or etcdutl, which may end with a stack trace. */
+/** Extracts the error message from the output of etcd or etcdutl, without the stack trace; undefined if none. */
 export const errorIn = (output: string): string | undefined =>
   /^(?:Error|panic|fatal error): (.*)/m.exec(output)?.[1] ??
   /"level":"fatal".*?"error":"(.*?)"[,}]/.exec(output)?.[1];
 
-/** Calls `use` with a compressed copy, and then deletes it. */
+/** Calls `use` with the path of a gzipped copy of the snapshot, and deletes the copy afterwards. */
 export async function withCompressed<T>(
   { file }: Snapshot,
   signal: AbortSignal,

@@ -42,7 +42,7 @@ interface StoreContext extends Workspace {
 }
 
 export interface BackupContext extends StoreContext {
-  /** Connects to the members as they are now. */
+  /** Calls `use` with an etcd client for the cluster's current members. */
   readonly withClient: <T>(
     use: (client: ClusterClient, connection: ClusterConnection) => Promise<T>,
   ) => Promise<T>;
@@ -54,11 +54,14 @@ export interface SourceMember {
   readonly name: string;
   readonly release: string;
   readonly revision: number;
-  /** Size of its database, and so of its snapshot. */
+  /** Size of the member's database, and so of its snapshot. */
   readonly sizeBytes: number;
-  /** Whether it served a linearizable read, which proves that it has every acknowledged write. */
+  /** Whether the member served a linearizable read, which proves that it has every acknowledged write. */
   readonly hasQuorum: boolean;
-  /** Whether an alarm names it, or the members differ and it does not belong to a majority. */
+  /**
+   * Whether the member's data may be corrupt. True if a CORRUPT alarm names the member, or if there is an alarm or hash
+   * mismatch in the cluster and no majority confirms this member's hash.
+   */
   readonly isSuspect?: boolean;
   /** Hash of the member's data, equal for members with the same data; `undefined` if unknown. */
   readonly hash?: number | undefined;
@@ -69,8 +72,9 @@ export class AccessDeniedError extends ExternalError {}
 export const PROBE_KEY = Buffer.from("health");
 
 /**
- * Returns the members that respond, with the best source for a backup first: it has the most recent data, and is not
- * suspect unless all are. Large databases are compared only while the alarm CORRUPT is active.
+ * Returns the members that respond, with the best one to back up first. It prefers members with no sign of corruption,
+ * then those with a quorum, then the highest revision. To detect corruption it compares data hashes, but for large
+ * databases only during a CORRUPT alarm.
  *
  * @throws {EndpointProblem} if no member responds
  * @throws {AccessDeniedError}
@@ -127,7 +131,10 @@ async function describeMember(client: MemberClient): Promise<SourceMember> {
 
 export const backupTime = (date = new Date()): string => `${date.toISOString().slice(0, 19)}Z`;
 
-/** Saves, checks and stores a snapshot of a member. A suspect member's snapshot is never a regular backup. */
+/**
+ * Downloads a member's snapshot, verifies it, and adds it to the backup store. If the member's data may be corrupt, the
+ * backup gets the kind `suspect`, unless `wantedKind` is `before-restore`.
+ */
 export async function takeBackup(
   { client, name, release, isSuspect = false }: SourceMember,
   wantedKind: BackupKind,
@@ -177,9 +184,9 @@ export const savedMessage = (backup: Backup, { location }: BackupStore): string 
   `saved ${backupName(backup)} (${humanizeBytes(backup.sizeBytes)}) in ${location}`;
 
 /**
- * Compresses a snapshot, and adds it to the store.
+ * Compresses a snapshot, and adds it to the backup store.
  *
- * @throws {DamagedSnapshotError} if the revision does not fit in a name, so that the backup would not be listed
+ * @throws {DamagedSnapshotError} if the revision has more than the 15 digits that backup file names allow
  */
 export async function storeSnapshot(
   snapshot: Snapshot,

@@ -20,30 +20,37 @@ import {
 import { backupTime, sourceMembers, storeSnapshot, takeBackup } from "./take";
 import { UndoError } from "./undo-error";
 
-/** The functions through which the undo reaches files and etcd. A simulation replaces them with a model. */
+/** The file and etcd operations of the pre-restore backup, grouped so that simulation tests can replace them. */
 export const UNDO_IO = { temporaryFile, rmSync, checkSnapshot, storeSnapshot, sourceMembers, takeBackup };
 export type UndoContext = RestoreContext & { readonly io: typeof UNDO_IO };
 
-/** EIO, as Node, dd and gzip report it. A retry would not help, and a broken disk must not block the restore. */
+/**
+ * Matches a disk I/O error (EIO), as Node, dd and gzip report it. A database with this error is skipped as damaged: a
+ * retry would not help, and a broken disk must not block a restore.
+ */
 const READ_ERROR = /(i\/o|input\/output) error/i;
 
-/** How often stalled members are asked. With the default call timeout, the members get 15 s. */
+/** Maximum attempts to query the members while all of them time out: 15 s in total with the default call timeout. */
 const STALL_ATTEMPTS = 3;
 
 export interface RunningState extends Pick<Restore, "undo"> {
-  /** Names of the members whose data must not become the undo. */
+  /** Names of the members whose data may be corrupt, and so must not be used for the pre-restore backup. */
   readonly corrupt: readonly string[];
-  /** Whether the undo is from a member with a quorum, so that it lacks only later writes. @default false */
+  /**
+   * Whether the pre-restore backup came from a member with a quorum, and so has all writes committed until then.
+   *
+   * @default false
+   */
   readonly isCurrent?: boolean;
 }
 
-/** Returns the revision in the name of an undo backup, or -1 without an undo. */
+/** Returns the revision in the file name of a pre-restore backup, or -1 if there is no such backup. */
 export const revisionOf = (undo: Restore["undo"]): number => parseBackupName(undo ?? "")?.revision ?? -1;
 
 /** Returns a database's revision for sorting. An unknown revision ranks highest, because it may be the newest. */
 const rankOf = ({ revision = Number.MAX_SAFE_INTEGER }: OldDatabase): number => revision;
 
-/** The databases that may have writes which the undo lacks, newest first. */
+/** Returns the databases that may be newer than the pre-restore backup, newest first. Skips corrupt members. */
 export function newerThan({ undo, corrupt }: RunningState, databases: readonly OldDatabase[]): OldDatabase[] {
   return databases
     .filter((database) => !corrupt.includes(database.member) && rankOf(database) > revisionOf(undo))
@@ -52,7 +59,10 @@ export function newerThan({ undo, corrupt }: RunningState, databases: readonly O
 
 export const hasUnsaved = ({ unsaved = [] }: Restore): boolean => unsaved.length > 0;
 
-/** Wraps a failure in an {@link UndoError}, which `--without-undo` avoids. Unexpected errors are returned unchanged. */
+/**
+ * Wraps a failure of the pre-restore backup in an {@link UndoError}, so that the user is offered `--without-undo`.
+ * Unexpected errors are returned unchanged.
+ */
 export function undoError(cause: unknown): unknown {
   const error = explainFileError("cannot save the undo", cause);
   return error instanceof CdktfEtcdError
@@ -60,13 +70,15 @@ export function undoError(cause: unknown): unknown {
     : error;
 }
 
-/** Whether a member did not respond in time. For a login with a password, that looks like a missing quorum. */
+/** Whether an error means that a member timed out. A password login that times out is reported as `no-quorum`. */
 const isTimeout = (error: unknown): boolean =>
   error instanceof EndpointProblem && (error.kind === "timed-out" || error.kind === "no-quorum");
 
 /**
- * Calls `sourceMembers`, and retries if no member responds in time. The restore has just written the new data to all
- * their disks, and even the status of etcd 3.6 waits for a busy disk. A new run would write that data again.
+ * Returns the members that can provide a backup (`sourceMembers`), and retries if all of them time out.
+ *
+ * Timeouts are likely here: the restore has just written to every member's disk, and in etcd 3.6 even a status request
+ * waits for a busy disk. Rerunning the restore would only cause the same load again.
  */
 async function sourcesAfterStall(client: ClusterClient, { io, signal, onLine }: UndoContext) {
   for (let attempt = 1; ; attempt += 1) {
@@ -104,14 +116,15 @@ export async function saveRunningState(context: UndoContext): Promise<RunningSta
 }
 
 interface FinalState {
-  /** The record with the newest undo, even after a failure. The caller has to write it. */
+  /** The restore's progress, updated with the newest pre-restore backup, even after a failure. The caller saves it. */
   readonly record: Restore;
-  /** Why the undo lacks writes of a database that is not damaged. */
+  /** The error that prevented the backup of the stopped members' last writes. Not set for a damaged database. */
   readonly failure?: unknown;
 }
 
 /**
- * Stores the newest usable database of `record.unsaved` as the undo. It throws only if it is interrupted.
+ * Backs up the last writes before a restore: stores the newest usable database of the stopped members (`unsaved`) as
+ * the new pre-restore backup. Failures are returned in the result; only an interruption throws.
  *
  * @param options.mayBeReplaced whether a machine may already have the restored data
  */
@@ -166,7 +179,10 @@ export async function saveFinalState(
   return { record: { ...record, undo, undoMayLackWrites: lacksWrites || record.undoMayLackWrites } };
 }
 
-/** Backs up the replaced data and the restored data, while the cluster serves again. */
+/**
+ * Takes the backups that follow a restore: one of the replaced data if the pre-restore backup lacks writes, and one of
+ * the restored cluster. Prints how to undo the restore, and returns its updated progress.
+ */
 export async function saveBothStates(done: Restore, context: UndoContext): Promise<Restore> {
   const { machines, io, signal, onLine } = context;
   const restoredAdvice = `the data is restored, so do not restore again; run ${quotedCommand("backup take")}, then ${quotedCommand("verify")}`;
@@ -208,8 +224,8 @@ export async function saveBothStates(done: Restore, context: UndoContext): Promi
 }
 
 /**
- * Saves the final state of the old data if the last restore did not. A failure is only a warning, because lost disks
- * may be the reason for the new restore.
+ * Backs up the last writes to the data that the previous restore replaced, if that restore did not get to it. A failure
+ * is only a warning, because the user may be restoring again after losing those disks.
  */
 export async function completeUndo(last: Restore, context: UndoContext): Promise<Restore> {
   if (!hasUnsaved(last) || context.withoutUndo === true) return last;
@@ -224,14 +240,17 @@ export async function completeUndo(last: Restore, context: UndoContext): Promise
   return record;
 }
 
-/** The release of the replaced data. After a restore to an older release, it is newer than the tools. */
+/**
+ * Returns the etcd release to put in the file name of a pre-restore backup. This is the release of the local etcd
+ * binaries, unless the backed-up data is from a newer minor version.
+ */
 function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { tools }: UndoContext): string {
   const known = [parseBackupName(undo ?? "")?.release, fileVersion];
   return known.find((version) => isNewerThanTools(version, tools)) ?? tools.release;
 }
 
 /**
- * Returns lines that say how to undo a restore, and where to find the writes that the undo lacks.
+ * Returns lines that say how to undo a restore, and where to find the writes that its pre-restore backup lacks.
  *
  * @param which how the lines refer to the restore, for example `the last restore`
  */
@@ -256,7 +275,7 @@ export function undoAdvice(record: Restore, context: UndoContext, which = "this"
   return lines;
 }
 
-/** Returns a line that says where the writes missing from the undo are; empty once the final state is saved. */
+/** Returns a line that tells the user where to find the writes that the pre-restore backup lacks; empty if none. */
 function laterWritesAdvice(record: Restore, { machines }: UndoContext): string[] {
   if (!hasUnsaved(record)) return [];
   return [`the writes after ${record.undo} are in the old data directories: ${machines.oldDataOf(record)}`];

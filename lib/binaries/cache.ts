@@ -18,8 +18,8 @@ export function defaultCacheDir(env: NodeJS.ProcessEnv = process.env): string {
 }
 
 /**
- * Creates a folder in one step: `fill` writes its content next to it, and a rename publishes it. If two processes do
- * this at the same time, both use the folder of the first one.
+ * Creates the folder `target` atomically: `fill` writes to a temporary folder, which is then renamed. If two processes
+ * race, the first one wins, and both succeed.
  */
 export async function publishFolder(target: string, fill: (folder: string) => Promise<void>): Promise<void> {
   await withScratchFolder(dirname(target), basename(target), async (scratch) => {
@@ -40,8 +40,8 @@ export async function publishFolder(target: string, fill: (folder: string) => Pr
 }
 
 /**
- * Runs `work` with a temporary folder, and deletes the folder afterwards. It is in `parent`, and therefore on the same
- * file system, so that files can be renamed into place.
+ * Runs `work` with a temporary folder inside `parent`, and deletes that folder afterwards. Its files can be renamed
+ * into `parent` atomically, because both are on the same file system.
  */
 export async function withScratchFolder<T>(
   parent: string,
@@ -70,7 +70,7 @@ async function removeAbandoned(parent: string): Promise<void> {
   }
 }
 
-/** Creates a file in one step, as a hard link, or as a copy on another file system. */
+/** Creates `to` atomically as a hard link to `from`, or as a copy if linking fails, e.g. across file systems. */
 export async function placeFile(from: string, to: string): Promise<void> {
   await withScratchFolder(dirname(to), basename(to), async (scratch) => {
     const fresh = join(scratch, "file");

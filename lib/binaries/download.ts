@@ -11,12 +11,15 @@ interface RequestOptions {
   readonly url: string;
   readonly signal?: AbortSignal | undefined;
   /**
-   * Limit for name lookup, connection and redirects. Short, so that a missing network is reported soon. @default 10000
+   * Timeout until the response starts, including DNS lookup and redirects. Short, so that a missing network is reported
+   * soon.
+   *
+   * @default 10000
    */
   readonly answerTimeoutMs?: number;
-  /** Limit for pauses during the download. @default 20000 */
+  /** How long the download may receive no data before it times out. @default 20000 */
   readonly silenceTimeoutMs?: number;
-  /** Limit for the whole download. @default 1800000 (30 minutes) */
+  /** Timeout for the whole download. @default 1800000 (30 minutes) */
   readonly totalTimeoutMs?: number;
   /** Maximum size of the response. Tarballs of etcd are 20 to 30 MB. @default 500000000 */
   readonly maxBytes?: number;
@@ -120,7 +123,8 @@ async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
 }
 
 /**
- * Returns a direct or proxied dispatcher. It is chosen per server, because a redirect can lead to a host in NO_PROXY.
+ * Returns the undici dispatcher that connects to `server`, directly or through a proxy. It is chosen per server,
+ * because a redirect can lead to a host in NO_PROXY. Throws on a redirect from HTTPS to HTTP.
  */
 function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
   if (requested.protocol === "https:" && server.protocol !== "https:") {
@@ -147,7 +151,8 @@ function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
 const MAX_CHECKSUMS_BYTES = 1_000_000;
 
 /**
- * Reads a `SHA256SUMS` file, as sha256sum(1) writes it.
+ * Downloads and parses a `SHA256SUMS` file in the format of sha256sum(1).
+ *
  * @returns SHA-256 in lowercase hexadecimal digits by file name
  * @throws ExternalError when it cannot be downloaded or has no checksum
  */

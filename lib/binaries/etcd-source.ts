@@ -12,26 +12,26 @@ import { runProgram } from "../common/run-program";
 /** Where an etcd binary came from. */
 export type EtcdOrigin = "given" | "members" | "path" | "cache" | "release" | "package";
 
-/** Programs in etcd's releases. Debian and Ubuntu do not package etcdutl. */
+/** The executables in an etcd release. Debian and Ubuntu do not package etcdutl. */
 export type EtcdProgram = "etcd" | "etcdctl" | "etcdutl";
 
-/** The etcd that the members run, or ran last. */
+/** The etcd binary and release that a cluster's members run, or last ran. */
 export interface MemberEtcd {
-  /** A release, or a minor version (`3.6`) if any patch release can be used. */
+  /** The members' etcd release (`3.6.14`), or only its minor version (`3.6`) if any patch release will do. */
   readonly release: string;
   /** Path of the binary, if known. The file may no longer exist. */
   readonly etcd: string | undefined;
-  /** Release of this binary. @default - asks the binary */
+  /** The etcd binary's exact release, if already known. @default - read from `etcd --version` */
   readonly knownRelease?: string | undefined;
 }
 
-/** The etcd to find, and where to download it. */
+/** Options for finding or downloading an etcd binary. */
 export interface EtcdSearch {
-  /** The program to find. It must be in the same folder as etcd. */
+  /** The executable to find: etcd, etcdctl or etcdutl. The last two must be in the same folder as an etcd binary. */
   readonly program: EtcdProgram;
-  /** A release, or a minor version (`3.6`). @default - any supported release */
+  /** The etcd release (`3.6.14`) or minor version (`3.6`) to find. @default - any supported release */
   readonly release: string | undefined;
-  /** The etcd that the members run, or ran last. Undefined if the cluster is new. */
+  /** The etcd binary and release that the members run, or last ran. Undefined if the cluster is new. */
   readonly members: MemberEtcd | undefined;
   /** SHA-256 of the release's tarball, from the definition. */
   readonly sha256: Readonly<Partial<Record<Architecture, string>>>;
@@ -50,10 +50,10 @@ export interface EtcdBinary {
   readonly release: string;
 }
 
-/** A binary that runs on this machine and has the right release. */
+/** The result of a successful search: an etcd binary that runs on this machine and has the requested release. */
 export interface FoundEtcd extends EtcdBinary {
   readonly origin: EtcdOrigin;
-  /** Release and source, for the user. */
+  /** A line for the user that names the binary's release, where it was found, and its path. */
   readonly detail: string;
 }
 
@@ -62,17 +62,25 @@ export function foundEtcd(etcd: string, release: string, origin: EtcdOrigin, sou
   return { etcd, release, origin, detail: `etcd ${release} from ${source}: ${etcd}` };
 }
 
-/** The result of searching one source, such as PATH. `misses` explains why binaries were not used. */
+/** The result of looking for an etcd binary in one place, such as PATH. `misses` says why candidates were not used. */
 export interface SourceAnswer {
   readonly found?: FoundEtcd;
   readonly misses: readonly string[];
-  /** Whether the misses are normal, and only matter if no source has etcd. @default false */
+  /**
+   * Whether finding no etcd binary in this place is normal, so that the reasons (`misses`) are shown only if the whole
+   * search fails.
+   *
+   * @default false
+   */
   readonly isQuiet?: boolean;
 }
 
 export type EtcdFinder = (search: EtcdSearch) => Promise<SourceAnswer>;
 
-/** Why a release does not match `wanted`; undefined if it does. */
+/**
+ * Returns why `release` does not match `wanted`, an exact release or a minor version; undefined if it matches. Without
+ * `wanted`, any supported release matches.
+ */
 export function releaseMismatch(release: string, wanted: string | undefined): string | undefined {
   if (wanted !== undefined) {
     const offered = parseRelease(wanted) === undefined ? minorVersion(release) : release;
@@ -83,7 +91,7 @@ export function releaseMismatch(release: string, wanted: string | undefined): st
   return isTooOld ? `is etcd ${release}, older than ${OLDEST_SUPPORTED_RELEASE}` : undefined;
 }
 
-/** The architecture in etcd's file names; undefined if etcd has no releases for it. */
+/** Returns this machine's CPU architecture as etcd's downloads name it: `amd64`, `arm64`, or else undefined. */
 export function hostArchitecture(): Architecture | undefined {
   if (process.arch === "x64") return "amd64";
   return process.arch === "arm64" ? "arm64" : undefined;
@@ -97,7 +105,10 @@ export type ReleaseAnswer =
 // On a busy machine, loading the binary (25 MB) can take a second.
 const VERSION_TIMEOUT_MS = 20_000;
 
-/** Runs `etcd --version` or `etcdctl version`, which also proves that the binary works on this machine. */
+/**
+ * Returns a binary's etcd release, or why the binary is unusable. It runs `etcd --version` or `etcdctl version`, which
+ * proves that the binary works on this machine.
+ */
 export async function readRelease(
   file: string,
   signal?: AbortSignal,
@@ -124,7 +135,7 @@ export async function readRelease(
 /**
  * Returns the release of a binary, or a problem if the binary does not run or does not match the search.
  *
- * @param known the release of the binary. @default - asks the binary
+ * @param known the binary's release, if already known. @default - read from `etcd --version`
  */
 export async function matchingRelease(
   etcd: string,
@@ -141,8 +152,8 @@ export async function matchingRelease(
 const ELF_MACHINES: Readonly<Record<string, number>> = { x64: 62, arm64: 183 };
 
 /**
- * Returns a problem if Linux cannot execute the file. execvp(3), which Node uses, would run such a file as a shell
- * script, e.g. an incomplete download.
+ * Returns why Linux cannot execute a file, judging by its header; undefined if the header is fine. Without this check,
+ * Node's execvp(3) would run an invalid file, such as an incomplete download, as a shell script.
  */
 function checkFormat(file: string): string | undefined {
   if (process.platform !== "linux") return undefined;

@@ -6,7 +6,10 @@ import type { Progress } from "../common/print";
 import { defaultCacheDir, placeFile } from "./cache";
 import { cachedTarball, sha256OfFile, tarballPath, type CachedTarball } from "./tarball";
 
-/** Downloads the tarball that Terraform is about to upload. Does nothing if `up` has already done it. */
+/**
+ * Downloads the etcd tarball that Terraform is about to upload to S3, unless it is already downloaded. Terraform runs
+ * this during a deploy, and passes the URL, checksum and path in an environment variable.
+ */
 export async function fetchRequestedTarball(options: Progress): Promise<void> {
   const text = process.env[TARBALL_VARIABLE];
   if (text === undefined) {

@@ -6,7 +6,7 @@ import { compareReleases, parseRelease, pinnedSha256 } from "../cluster/etcd-rel
 import { protectFolder } from "../common/private-folder";
 import { foundEtcd, readRelease, releaseMismatch, type EtcdSearch, type SourceAnswer } from "./etcd-source";
 
-/** Sources of cached binaries. */
+/** Where a cached etcd binary can come from. Maps each subfolder of the cache to its label in messages. */
 const CACHED_ORIGINS = {
   release: "release",
   package: "distribution package",
@@ -22,9 +22,11 @@ export function expectedSha256(search: EtcdSearch, release: string): string | un
 }
 
 /**
- * Returns the cache folder for the programs of a release. For official releases, its name contains the checksum, so
- * that a definition with its own checksum cannot provide the programs of other projects. On macOS, the mirror provides
- * the checksum, so the name contains a hash of the mirror's URL.
+ * Returns the cache folder for the binaries of an etcd release.
+ *
+ * For release downloads, the folder name contains the expected checksum. Projects share the cache, so this keeps one
+ * project's custom tarball from being used by the others. On macOS, the checksum comes from the download mirror, so the
+ * name contains a hash of the mirror's URL instead.
  */
 export function cacheEntry(search: EtcdSearch, origin: CachedOrigin, release: string): string {
   const { cacheDir, architecture, downloadBaseUrl } = search;
@@ -36,7 +38,9 @@ export function cacheEntry(search: EtcdSearch, origin: CachedOrigin, release: st
   return join(cacheDir, origin, release, `${architecture}${suffix}`);
 }
 
-/** Whether a program in the cache is from a tarball with a different checksum from the expected one. */
+/**
+ * Whether the binary at the path `program` was cached from a tarball whose checksum is not the one `search` expects.
+ */
 export function hasDifferentChecksum(program: string, search: EtcdSearch): boolean {
   const folder = dirname(program);
   const release = basename(dirname(folder));
@@ -47,7 +51,7 @@ export function hasDifferentChecksum(program: string, search: EtcdSearch): boole
   );
 }
 
-/** Returns the newest matching etcd in the cache. Deletes damaged ones. */
+/** Finds the newest cached etcd binary that matches the search. Deletes damaged binaries that it comes across. */
 export async function fromCache(search: EtcdSearch): Promise<SourceAnswer> {
   const { cacheDir, architecture } = search;
   const misses: string[] = [];

@@ -17,8 +17,9 @@ import {
 import { cacheEntry } from "./from-cache";
 
 /**
- * Unpacks the package of Debian or Ubuntu into the cache, without root and without installing it. The machine's own
- * suite may have an unsupported etcd, so newer suites are tried first. Their binaries usually run here, too.
+ * Downloads Debian's or Ubuntu's etcd package, and unpacks it into the cache, without root and without installing it.
+ * Newer suites such as `unstable` are tried first, because the etcd in this machine's suite may be too old. Their
+ * binaries usually run on older systems too.
  */
 export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
   const hasApt = ["apt-get", "dpkg-deb"].every((program) => findOnPath(program).length > 0);
@@ -46,7 +47,7 @@ export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
 }
 
 type SuiteAnswer = SourceAnswer & {
-  /** Release of the package in this suite. */
+  /** The etcd release that the searched Debian or Ubuntu suite offers. */
   readonly offered?: string;
 };
 
@@ -90,7 +91,7 @@ async function takePackage(
 const PACKAGES = ["etcd-server", "etcd-client"] as const;
 
 /**
- * Finds the upstream version of the etcd packages.
+ * Updates apt's package lists, and returns the etcd release that they offer, for example `3.5.16`.
  *
  * @throws ExternalError if the archive is not reachable or has no etcd
  */
@@ -108,7 +109,7 @@ async function packagedRelease(apt: PrivateApt): Promise<string> {
 }
 
 /**
- * Extracts etcd and etcdctl from the packages.
+ * Downloads the distribution's etcd packages with apt, and extracts etcd and etcdctl from them.
  *
  * @param work folder for temporary files
  * @param into target folder of `etcd` and `etcdctl`

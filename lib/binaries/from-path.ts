@@ -10,7 +10,7 @@ import {
 } from "./etcd-source";
 import { hasDifferentChecksum } from "./from-cache";
 
-/** Returns the first matching etcd in PATH. */
+/** Finds the first etcd binary in PATH that has the requested release. */
 export async function fromPath(search: EtcdSearch): Promise<SourceAnswer> {
   const misses: string[] = [];
   for (const etcd of findOnPath("etcd")) {
@@ -21,7 +21,7 @@ export async function fromPath(search: EtcdSearch): Promise<SourceAnswer> {
   return misses.length > 0 ? { misses } : { misses: ["PATH: etcd not found"], isQuiet: true };
 }
 
-/** Returns the etcd that the members already run. */
+/** Returns the etcd binary that the members already use, if it matches the requested release and checksum. */
 export async function fromMembers(search: EtcdSearch): Promise<SourceAnswer> {
   const { etcd, knownRelease } = search.members ?? {};
   if (etcd === undefined) return { misses: [] };
@@ -36,9 +36,9 @@ export async function fromMembers(search: EtcdSearch): Promise<SourceAnswer> {
 }
 
 /**
- * Returns the etcd of `local.etcdPath`.
+ * Checks and returns the etcd binary that `local.etcdPath` in the definition names.
  *
- * @throws ExternalError if it does not match. Other sources are not tried.
+ * @throws ExternalError if the binary does not run or has the wrong release. There is no fallback.
  */
 export async function givenEtcd(path: string, search: EtcdSearch): Promise<FoundEtcd> {
   const etcd = resolve(path);

@@ -11,7 +11,7 @@ import { cachedTarball } from "./tarball";
 
 const PROGRAMS: readonly string[] = ["etcd", "etcdctl", "etcdutl"];
 
-/** A file of a release: a tarball for Linux, a zip file for macOS. */
+/** The downloadable archive of an etcd release: a tarball for Linux, a zip file for macOS. */
 interface Archive {
   readonly release: string;
   readonly name: string;
@@ -49,7 +49,10 @@ function archiveFor({
   return { release, name, url };
 }
 
-/** Returns the expected checksum of an archive. It is pinned for Linux, and downloaded from the mirror on macOS. */
+/**
+ * Returns the expected SHA-256 of a release archive. On Linux, it comes from the definition or from this package. On
+ * macOS, it is read from the download server's `SHA256SUMS`.
+ */
 async function checksumOf({ release, name }: Archive, search: EtcdSearch): Promise<string | undefined> {
   if (process.platform === "linux") return expectedSha256(search, release);
   const { downloadBaseUrl, signal } = search;
@@ -104,7 +107,7 @@ async function unpackTarball(tarball: string, into: string): Promise<void> {
   });
 }
 
-/** Extracts etcd's programs from a zip file with unzip(1), which is part of macOS. */
+/** Extracts etcd, etcdctl and etcdutl from a zip file with unzip(1), which is part of macOS. */
 async function unpackZip(zip: string, { name }: Archive, into: string): Promise<void> {
   const programs = `${basename(name, ".zip")}/etcd*`;
   const { failure } = await runProgram("unzip", ["-q", "-j", zip, programs, "-d", into]);

@@ -28,9 +28,13 @@ import { fromMembers, fromPath, givenEtcd } from "./from-path";
 import { fromRelease } from "./from-release";
 
 export interface ResolveEtcdOptions {
-  /** The release in the definition. @default - that of the members; for new clusters, any supported release */
+  /**
+   * The etcd release that the definition pins.
+   *
+   * @default - the release that the members run; for a new cluster, any supported release
+   */
   readonly release?: string | undefined;
-  /** The etcd that the members run, or ran last. @default - the cluster is new */
+  /** The etcd binary and release that the members run, or last ran. @default - none, as for a new cluster */
   readonly members?: MemberEtcd | undefined;
   /** SHA-256 of the tarball of `release`, by architecture. @default - the checksum in this package */
   readonly sha256?: EtcdSearch["sha256"] | undefined;
@@ -42,17 +46,17 @@ export interface ResolveEtcdOptions {
   readonly path?: string | undefined;
   /** Do not download anything. @default false */
   readonly offline?: boolean | undefined;
-  /** Do not download the distribution's package, which may be from its unstable suite. @default false */
+  /** Do not fall back to Debian's or Ubuntu's etcd package, which may be from an unstable suite. @default false */
   readonly withoutPackage?: boolean | undefined;
-  /** Whether the members run on other machines, so that this etcd only checks backups. @default false */
+  /** Whether the binary is only needed to check a remote cluster's backups. Affects advice in errors. @default false */
   readonly isForBackups?: boolean;
-  /** Whether the user can change the definition, for advice. @default true */
+  /** Whether there is a cluster definition, so that error messages can suggest changing it. @default true */
   readonly hasDefinition?: boolean;
   readonly onProgress?: (line: string) => void;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The sources that need no download, in the order in which they are searched. */
+/** The functions that find an etcd binary without downloading, in the order in which they are tried. */
 const LOCAL_SOURCES: readonly EtcdFinder[] = [fromMembers, fromPath, fromCache];
 const download: EtcdFinder = (search) =>
   fromRelease({ ...search, release: newestPinned(search.release ?? "") ?? search.release });
@@ -63,9 +67,9 @@ const SOURCES: Readonly<Record<EtcdProgram, readonly EtcdFinder[]>> = {
 };
 
 /**
- * Finds the etcd for local members, and downloads it if it is not installed.
+ * Finds an etcd binary to run on this machine, and downloads one if necessary.
  *
- * @throws ExternalError if no source has it. A pinned release is never replaced with another one.
+ * @throws ExternalError if none can be found or downloaded. It never falls back from a pinned release to another.
  */
 export async function resolveEtcd(
   options: ResolveEtcdOptions = {},
@@ -92,7 +96,7 @@ function searchFor(options: ResolveEtcdOptions, program: EtcdProgram): EtcdSearc
   };
 }
 
-/** A program that runs on this machine. */
+/** An etcdctl or etcdutl binary that runs on this machine. */
 interface FoundProgram {
   /** Absolute path of the program. */
   readonly file: string;
@@ -100,10 +104,10 @@ interface FoundProgram {
 }
 
 /**
- * Finds etcdctl or etcdutl with the minor version of the cluster: next to its etcd, in PATH or in the cache. Otherwise,
- * downloads it.
+ * Finds an etcdctl or etcdutl binary with the cluster's minor version: next to the etcd binary, in PATH or in the
+ * cache. Otherwise, downloads it.
  *
- * @throws ExternalError if no source has it
+ * @throws ExternalError if it can be neither found nor downloaded
  */
 export async function resolveProgram(
   program: "etcdctl" | "etcdutl",
@@ -173,7 +177,7 @@ function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): string {
   return `${joinOr(ways)}${advice}`;
 }
 
-/** Advice for a release that can only be downloaded with a checksum. */
+/** Returns advice to add a release's checksum to the definition if the download needs that; otherwise "". */
 function adviceToPin(search: EtcdSearch, release: string): string {
   const { architecture, downloadBaseUrl } = search;
   if (process.platform !== "linux" || architecture === undefined) return "";

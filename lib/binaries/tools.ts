@@ -6,7 +6,7 @@ import { printNotice } from "../common/print";
 import type { EtcdBinary, FoundEtcd } from "./etcd-source";
 import { resolveEtcd, resolveProgram, type ResolveEtcdOptions } from "./resolve-etcd";
 
-/** The programs of the cluster's etcd release, on this machine. */
+/** The local etcd and etcdutl binaries with which a cluster's backups are checked and restored. */
 export interface EtcdTools extends EtcdBinary {
   /** Path of etcdutl. Before 3.6, this may be etcdctl. */
   readonly etcdutl: string;
@@ -15,8 +15,8 @@ export interface EtcdTools extends EtcdBinary {
 type Source = Pick<ResolveEtcdOptions, "release" | "sha256" | "downloadBaseUrl" | "withoutPackage">;
 
 /**
- * Finds etcd and etcdutl for a cluster that runs on other machines. Uses any installed etcd of the cluster's minor
- * version, or else downloads its release.
+ * Finds local etcd and etcdutl binaries for handling the backups of a remote cluster. Uses any installed etcd of the
+ * cluster's minor version, or else downloads the cluster's release.
  */
 export async function findTools(
   source: Source & { readonly release: string },
@@ -31,7 +31,7 @@ export async function findTools(
   return withEtcdutl(found, source, signal);
 }
 
-/** Finds or downloads the etcdutl that belongs to an etcd. */
+/** Returns `found` with the path of a matching etcdutl, downloaded if necessary. Before 3.6, this may be etcdctl. */
 export async function withEtcdutl(
   found: FoundEtcd,
   source: Source,

@@ -30,27 +30,33 @@ import { largestDatabaseBytes, timeLimitMs, type TimeLimit } from "./time-limit"
 import { mustWait } from "./unreachable";
 
 interface StepLimits {
-  /** Whether a restart may cost the quorum. */
+  /** Whether a member may be restarted even if the cluster loses its quorum meanwhile. */
   readonly allowDowntime: boolean;
   readonly onlyRemovals: boolean;
 }
 
 interface ApplyOptions extends StepLimits, TimeLimit {
-  /** Findings and requests from the plan, which `Machines.observe` does not report. */
+  /**
+   * State carried over from planning: the restarts that the user requested, and the results of comparing the members'
+   * data. `Machines.observe` does not report these.
+   */
   readonly planned: Pick<ClusterState, "restart" | "corruption" | "compared" | "provenSound">;
   /** Callback that runs before each step, or each group of steps that run together. */
   readonly beforeSteps?: (state: ClusterState) => Promise<void>;
 }
 
-/** The steps of {@link planSteps} that a run can carry out. */
+/**
+ * Returns the planned steps that can run now. Leaves out steps that must wait for an unreachable machine, and with
+ * `onlyRemovals`, all steps except removals.
+ */
 export const possibleSteps = (state: ClusterState, { allowDowntime, onlyRemovals }: StepLimits): Step[] =>
   planSteps(state).filter(
     (step) => (!onlyRemovals || step.kind === "remove") && !mustWait(step, state, allowDowntime),
   );
 
 /**
- * Carries out the possible steps, one member at a time. If it is interrupted, the next run continues, because it
- * compares again.
+ * Starts, adds, restarts and removes members until the cluster matches the definition, as far as `options` and the
+ * reachable machines allow. Each step is planned from the observed state, so a rerun continues after an interruption.
  *
  * @returns the cluster state after the last step
  * @throws {ExternalError} at the first step that fails; the other members are left as they are
@@ -75,7 +81,10 @@ export async function applyChanges(
   }
 }
 
-/** One run of {@link applyChanges}. It remembers what cannot be observed, such as the finished steps. */
+/**
+ * The state of one rolling change ({@link applyChanges}). It tracks what cannot be read from the cluster, such as which
+ * steps have finished.
+ */
 class Rollout {
   private readonly done = new Map<string, Step>();
   /** Names of the members whose requested restart is still to come. */
@@ -83,7 +92,7 @@ class Rollout {
   private corruption: ClusterState["corruption"];
   private compared: ClusterState["compared"];
   private provenSound: ClusterState["provenSound"];
-  /** Whether no leader was elected in time, e.g. because the members' certificates were moved with the project. */
+  /** Whether waiting for a leader timed out, e.g. because the certificate files were moved while the members ran. */
   private cannotElect = false;
 
   constructor(
@@ -98,8 +107,10 @@ class Rollout {
   }
 
   /**
-   * Returns the present cluster state, with the findings of this run. It also cancels an abandoned downgrade, which the
-   * plan cannot know about if the members were stopped.
+   * Reads the current cluster state, and adds this run's pending restarts and data comparison results.
+   *
+   * As a side effect, it cancels an etcd downgrade that the definition no longer asks for. Planning can miss such a
+   * downgrade, because only running members report it.
    */
   async observe(): Promise<ClusterState> {
     const observed = await this.machines.observe();
@@ -161,10 +172,10 @@ class Rollout {
   }
 
   /**
-   * Compares the data if an available voter has not been compared yet, e.g. because it was down at the beginning. A
-   * restart keeps the data, so it is not worth a second comparison.
+   * Compares the members' data hashes before a step, if an available voter has not been checked yet, e.g. because it
+   * was down. A restart step keeps the data, so it never triggers a second comparison.
    *
-   * @throws {StateChangedError} after a comparison, which can take minutes
+   * @throws {StateChangedError} after comparing, so that the caller plans again: a comparison can take minutes
    */
   private async compareLateMembers(step: Step, state: ClusterState): Promise<void> {
     if (step.kind === "restart" && this.compared !== undefined) return;
@@ -204,8 +215,8 @@ class Rollout {
   }
 
   /**
-   * Waits until there is a leader or a step is due. After a timeout, only restarting the members together can still
-   * help, so it throws unless `steps` has a restart.
+   * Waits until the members elect a leader, or a step can run without one. Throws on a timeout, unless `steps` contains
+   * a restart: restarting the members together may still fix the election.
    */
   async waitForLeader(steps: readonly Step[]): Promise<void> {
     this.wait.onLine("waiting until the members elect a leader");
@@ -214,8 +225,9 @@ class Rollout {
   }
 
   /**
-   * Whether a run with no steps left can end. If there is no quorum after its steps, it first waits for a leader,
-   * because only then do members that were stopped report an unfinished downgrade.
+   * Whether the rollout can end, given that no steps are left. If its steps left the cluster without a quorum, it waits
+   * for a leader, and returns false if one appears. The caller then checks the cluster again, because members report an
+   * unfinished downgrade only once they have a leader.
    */
   async isFinished({ hasQuorum }: ClusterState): Promise<boolean> {
     return hasQuorum || this.done.size === 0 || !(await this.untilLeaderOrWork());
@@ -230,8 +242,8 @@ class Rollout {
 }
 
 /**
- * Throws if a restart among the steps could cause an outage. The plan may have counted on a member that has failed
- * since.
+ * Throws if a restart among the steps could cause an outage. This is checked again just before the restart, because a
+ * member may have failed since planning.
  */
 function refuseOutage(steps: readonly Step[], state: ClusterState): void {
   const step = steps.find(({ kind }) => kind === "restart");
@@ -246,9 +258,9 @@ function refuseOutage(steps: readonly Step[], state: ClusterState): void {
 }
 
 /**
- * Returns the steps to run now: all starts at once, or else the first step if there is a quorum. With
- * `mustRestartTogether`, the restarts join the starts. Without a quorum, there is no service to interrupt, and members
- * can only become healthy together.
+ * Returns the steps to run now, in parallel. All steps that start a member run together, because the members may need
+ * each other for a quorum; `mustRestartTogether` adds the restarts to this group. If the group is empty, it returns the
+ * first step, or nothing without a quorum.
  */
 function nextSteps(
   steps: readonly Step[],

@@ -3,7 +3,7 @@ import type { ListedMember, MemberStatus } from "../client/member-status";
 import { quorum } from "../cluster/cluster";
 import { largestGroup } from "../verification/group-by";
 
-/** A member as it should run. */
+/** The desired state of a member, according to the definition. */
 export interface WantedMember {
   readonly name: string;
   readonly peerUrl: string;
@@ -11,27 +11,39 @@ export interface WantedMember {
   readonly settings: Readonly<Record<string, string>>;
 }
 
-/** What is on a member's machine. */
+/** The observed state of a member on its machine: its process, data and settings. */
 export interface ActualMember {
   readonly name: string;
-  /** The peer URL, which identifies a member that is removed before it has ever started. @default - unknown */
+  /**
+   * The member's peer URL. etcd lists a member that has never started by this URL, without a name.
+   *
+   * @default - unknown
+   */
   readonly peerUrl?: string | undefined;
   readonly isRunning: boolean;
-  /** State of the member's data. `lost`: it had data. `none`: it has never started, or nothing is left of it. */
+  /**
+   * State of the member's data. `kept`: the data exists. `lost`: the member had data, which is now missing. `none`:
+   * there is no sign that the member has ever started.
+   */
   readonly data: "kept" | "lost" | "none";
   /** The settings with which the member runs, or last ran; empty if unknown. */
   readonly settings: Readonly<Record<string, string>>;
-  /** The release that last used its data. @default - unknown */
+  /** The etcd release that last ran with the member's data. @default - unknown */
   readonly dataRelease?: string | undefined;
-  /** Size of the file of its database. @default - unknown */
+  /** Size of the member's database file. @default - unknown */
   readonly databaseBytes?: number | undefined;
-  /** Path of its data directory, for advice. @default - unknown */
+  /** Path of the member's data directory, for error messages. @default - unknown */
   readonly dataDir?: string | undefined;
-  /** Fingerprint of the data. Two members share it only if one has a copy of the other's data. @default - unknown */
+  /**
+   * Fingerprint of the member's data directory, from the start of its write-ahead log. Two members share it only if
+   * one's directory was copied from the other's.
+   *
+   * @default - unknown
+   */
   readonly dataId?: string | undefined;
-  /** Whether it has ever had a leader. @default - unknown */
+  /** Whether the member has ever seen a leader, which proves that the cluster was formed. @default - unknown */
   readonly wasReady?: boolean | undefined;
-  /** `ETCD_INITIAL_CLUSTER` of its last start. @default - unknown */
+  /** The `ETCD_INITIAL_CLUSTER` with which the member was last started. @default - unknown */
   readonly initialCluster?: string | undefined;
 }
 
@@ -40,7 +52,7 @@ export interface UnreachableMember {
   readonly name: string;
   /** Why the machine cannot be reached, for example `No route to host`. */
   readonly cause: string;
-  /** A command that shows whether the machine is back. */
+  /** A shell command with which the user can test whether the machine is reachable again. */
   readonly check: string;
 }
 
@@ -57,27 +69,38 @@ export interface ClusterState {
   readonly leaderId?: string | undefined;
   /** Statuses of the members that respond. @default - the members were not asked */
   readonly statuses?: readonly MemberStatus[] | undefined;
-  /** Names of the members that stay learners. */
+  /** Names of the members that are meant to stay learners, and so are never promoted. */
   readonly learners: readonly string[];
   /** Names of members to restart even if nothing has changed. @default - none */
   readonly restart?: ReadonlySet<string> | undefined;
   /** Corrupt members and alarms that a comparison of the data has found. @default - none is known */
   readonly corruption?: Corruption | undefined;
-  /** Names of the members whose data needs no further comparison in this run. @default - nothing was compared */
+  /** Names of the members that this run need not check for corrupt data again. @default - none were checked */
   readonly compared?: readonly string[] | undefined;
-  /** Names of the members whose hash was the majority's in this run, until their next step. @default - none */
+  /**
+   * Names of the members whose data hash matched the majority's in this run. A member is dropped from the list once it
+   * is restarted or otherwise changed.
+   *
+   * @default - none
+   */
   readonly provenSound?: readonly string[] | undefined;
-  /** Whether members with the old and the new settings cannot connect to each other. @default false */
+  /**
+   * Whether the members must restart all at once, e.g. because members with the old and the new CA could not connect to
+   * each other during a rolling restart.
+   *
+   * @default false
+   */
   readonly mustRestartTogether?: boolean | undefined;
   /**
-   * Members whose machines cannot be reached. They get no steps, and appear in `actual` as stopped and without data.
+   * Members whose machines cannot be reached. No changes are planned for them, and `actual` lists them as stopped and
+   * without data.
    *
    * @default - none
    */
   readonly unreachable?: readonly UnreachableMember[] | undefined;
 }
 
-/** What the members report while they have a leader. */
+/** The leader, member list and member statuses, as reported by a cluster that has a leader. */
 export interface MembersAnswer {
   readonly leaderId: string;
   readonly listed: readonly ListedMember[];
@@ -95,8 +118,7 @@ export const votersOf = (listed: readonly ListedMember[]): ListedMember[] =>
  * first, because a leader whose disk hangs still reports itself after it was replaced, and a member that has formed its
  * own cluster can have any term.
  *
- * @returns the leader first, and then the followers that have applied the most, because the others may lack the last
- *   change; empty if none has a leader
+ * @returns the leader first, then the followers from most to least up to date; empty if no member has a leader
  */
 export function leaderAndFollowers<T extends { readonly status: MemberStatus }>(members: readonly T[]): T[] {
   const latestFirst = members
@@ -110,9 +132,9 @@ export function leaderAndFollowers<T extends { readonly status: MemberStatus }>(
 }
 
 /**
- * Decides who the members are, and whether they have a quorum.
+ * Determines the member list, the leader and whether there is a quorum, from what the members reported (`answer`).
  *
- * @param recorded the member list that was last saved; it only counts without a quorum
+ * @param recorded the member list that was last saved, used as a fallback if there is no quorum
  */
 export function membershipOf(
   actual: readonly ActualMember[],
@@ -139,8 +161,9 @@ export function membershipOf(
 }
 
 /**
- * Derives the member list from `ETCD_INITIAL_CLUSTER`; empty if the members cannot have formed a cluster. Even if the
- * first deploy was interrupted before it saved the list, a quorum may have accepted writes since.
+ * Derives the member list from the members' `ETCD_INITIAL_CLUSTER`; empty if they cannot have formed a cluster. This is
+ * the fallback if the first deploy was interrupted before it saved the member list. Such a cluster may have accepted
+ * writes, so it must not be treated as new.
  */
 function initialMembers(actual: readonly ActualMember[]): ListedMember[] {
   const started = actual.filter(({ data }) => data !== "none");
@@ -185,7 +208,7 @@ export function isUnavailable(name: string, state: ClusterState): boolean {
 
 /** Corruption that `up` can repair, because a majority has the same data. */
 export interface Corruption {
-  /** The members whose data differs from that of the majority. */
+  /** IDs of the corrupt members, which have to be replaced. */
   readonly memberIds: readonly string[];
   /** IDs of the members that the alarm CORRUPT names. */
   readonly alarms: readonly string[];

@@ -16,18 +16,21 @@ import {
  *
  * - `create`: starts for the first time, as part of a new cluster
  * - `start`: starts with its data
- * - `replace`: leaves the member list, because its data is lost or corrupt; the next comparison adds it again
+ * - `replace`: leaves the member list, because its data is lost or corrupt; an `add` step then adds it again
  * - `disarm`: clears the alarm CORRUPT, when the corrupt members have left
  * - `add`: joins as a learner, and votes when it has all data
- * - `restart`: stops, and starts with other settings
+ * - `restart`: stops, and starts with the definition's settings
  * - `remove`: leaves the member list, then stops
  */
 export type StepKind = "create" | "start" | "replace" | "disarm" | "add" | "restart" | "remove";
 
-/** A change of one member. */
+/** One planned action on one member, such as adding, restarting or removing it. */
 export interface Step {
   readonly kind: StepKind;
-  /** The member's name, or its peer URL if it is removed before it has ever started. For `disarm`, the alarm. */
+  /**
+   * Name of the member to change. When removing a member that never started and so has no name, this is its peer URL.
+   * For a step that disarms the alarm, it is the text `alarm CORRUPT`.
+   */
   readonly member: string;
   /** Why the step is needed, as shown to the user. */
   readonly reason: string;
@@ -35,7 +38,7 @@ export interface Step {
 
 export const describeStep = ({ member, kind, reason }: Step): string => `${member}: ${kind}, ${reason}`;
 
-/** The steps that lead from the actual members to the wanted ones, in order. Without I/O, and without side effects. */
+/** Returns the steps that make the members match the definition, in a safe order. This is a pure function. */
 export function planSteps(state: ClusterState): Step[] {
   const steps = [...stepsForWanted(state), ...disarmSteps(state), ...stepsForLeaving(state)];
   return withRestartNotes(steps.toSorted(bySafeOrder(state)), state);
@@ -45,7 +48,7 @@ interface PlannedStep extends Step {
   readonly isLeader: boolean;
 }
 
-/** Returns at most one step for each member of the definition. */
+/** Returns the next step, such as add, start or restart, for each reachable member in the definition that needs one. */
 function stepsForWanted(state: ClusterState): PlannedStep[] {
   return state.wanted.flatMap((member) => {
     if (isUnreachable(member.name, state)) return [];
@@ -56,7 +59,10 @@ function stepsForWanted(state: ClusterState): PlannedStep[] {
   });
 }
 
-/** Returns the step that starts a member of a new cluster, unless it is already waiting for the right peers. */
+/**
+ * Returns the step that starts a member of a new cluster. Undefined if the member already runs with the correct
+ * `ETCD_INITIAL_CLUSTER`.
+ */
 function createStep({ name }: WantedMember, { wanted, actual }: ClusterState): Step | undefined {
   const machine = findByName(actual, name);
   const isWaiting = machine?.isRunning === true && machine.initialCluster === initialCluster(wanted);
@@ -64,8 +70,9 @@ function createStep({ name }: WantedMember, { wanted, actual }: ClusterState): S
 }
 
 /**
- * Returns the next step for a member of an existing cluster. The step provides the first of these that is missing: an
- * entry in the member list, sound data, a running etcd, a vote, and the wanted settings.
+ * Returns the next step for a member of an existing cluster; undefined if it needs none. The first case that applies
+ * wins: add it if it has not joined, replace it if its data is lost or corrupt, start it if it is stopped, promote it
+ * if it should vote, and restart it if its settings changed or the user asked for that.
  */
 function updateStep(
   { name: member, settings }: WantedMember,
@@ -107,7 +114,10 @@ function disarmSteps({ corruption }: ClusterState): PlannedStep[] {
   ];
 }
 
-/** Returns at most one step for each listed member that is not in the definition. */
+/**
+ * Returns the steps that remove members which are no longer in the definition. Without a quorum, a stopped one is
+ * started first, because its vote may be needed. Members that were added by hand stay.
+ */
 function stepsForLeaving(state: ClusterState): PlannedStep[] {
   const removal = { kind: "remove", reason: "not in the definition" } as const;
 
@@ -130,7 +140,10 @@ function stepsForLeaving(state: ClusterState): PlannedStep[] {
   });
 }
 
-/** Whether an interrupted run added this unwanted entry, and the definition was changed back before it started. */
+/**
+ * Whether a member list entry that is not in the definition is left over from an interrupted run: the member has never
+ * started, and its peer URL points to one of this cluster's machines.
+ */
 function isAbandoned(entry: ListedMember, { wanted, actual }: ClusterState): boolean {
   const isOurs =
     actual.some(({ peerUrl = "" }) => entry.peerUrls.includes(peerUrl)) ||
@@ -138,7 +151,7 @@ function isAbandoned(entry: ListedMember, { wanted, actual }: ClusterState): boo
   return entry.name === "" && isOurs;
 }
 
-/** Steps run in the order of these stages. */
+/** The categories of member changes, in the order in which it is safe to carry them out. */
 const STAGES = [
   // Repairs come first, because every other step needs healthy members.
   "create",
@@ -161,7 +174,7 @@ const STAGES = [
   "remove",
 ] as const;
 
-/** Sorts by stage. Within a stage, the leader is last. */
+/** Returns a comparator that sorts steps into the safe order of `STAGES`. Within a stage, the leader's step is last. */
 function bySafeOrder(state: ClusterState): (a: PlannedStep, b: PlannedStep) => number {
   const rank = (step: Step): number => STAGES.indexOf(stageOf(step, state));
   return (a, b) => rank(a) - rank(b) || Number(a.isLeader) - Number(b.isLeader);
@@ -182,7 +195,10 @@ function stageOf({ kind, member: name }: Step, state: ClusterState): (typeof STA
   return kind === "add" && isListed ? "add listed" : kind;
 }
 
-/** Adds to the reason of a restart that it causes an outage, or else that the leader is last. */
+/**
+ * Returns the steps with a note for the user appended to the `reason` of restarts: "the cluster is down during the
+ * restart" or "leader, last", where that applies.
+ */
 function withRestartNotes(steps: readonly PlannedStep[], state: ClusterState): Step[] {
   const isOutage = state.mustRestartTogether === true || restartCostsQuorum(state);
   const lastRestart = steps.findLastIndex(({ kind }) => kind === "restart");
@@ -194,7 +210,10 @@ function withRestartNotes(steps: readonly PlannedStep[], state: ClusterState): S
   });
 }
 
-/** Whether the cluster cannot spare a member. It counts the voters that there will be when the restarts begin. */
+/**
+ * Whether restarting one member would lose the quorum. It counts the voters that the cluster will have when the
+ * restarts begin, after the additions and removals that come first.
+ */
 export function restartCostsQuorum(state: ClusterState): boolean {
   const { wanted, actual, listed, hasQuorum, unreachable = [] } = state;
 

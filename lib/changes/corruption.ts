@@ -14,7 +14,10 @@ import {
 import { leaderAndFollowers, type Corruption } from "./cluster-state";
 
 const HASH_TIMEOUT_MS = 30_000;
-/** Maximum rounds of hashing, by database size. One is not enough, because hashes also differ during a compaction. */
+/**
+ * Maximum attempts to get matching data hashes from the members, by database size. One mismatch does not prove
+ * corruption, because a running compaction causes mismatches too.
+ */
 const ROUNDS = { small: 3, large: 2 };
 const ROUND_PAUSE_MS = 200;
 
@@ -24,9 +27,12 @@ export interface DataComparison {
   readonly differ: boolean;
   /** A quorum of members with the same data; empty if there is none. */
   readonly majority: readonly HashedMember[];
-  /** Members that no alarm names, and that belong to the majority if there is any doubt. */
+  /**
+   * The members whose data is trusted: those with the majority's hash that no CORRUPT alarm names. If there is no
+   * majority, but no mismatch or alarm either, all responding voters are trusted.
+   */
   readonly sound: readonly HashedMember[];
-  /** IDs of the members that the alarm CORRUPT names; `0` if etcd does not know the member. */
+  /** IDs of the members that a CORRUPT alarm names. The ID is `0` if etcd could not tell which member is corrupt. */
   readonly alarms: readonly string[];
   readonly voterIds: readonly string[];
 }
@@ -34,7 +40,7 @@ export interface DataComparison {
 /**
  * Compares the voters' data by their hashes at the same revision.
  *
- * @param describe reads a member's status and member list; a simulation replaces it with a model
+ * @param describe reads a member's status and member list; simulation tests replace it
  */
 export async function compareData(
   clients: readonly MemberClient[],
@@ -85,14 +91,17 @@ function judge(
   return { members, differ, majority, sound, alarms, voterIds };
 }
 
-/** Whether members of the same release differ, and no majority shows which data is correct. */
+/**
+ * Whether the members' data hashes differ, and no majority shows which data is correct. False if the members run
+ * different etcd releases, which may hash the same data differently.
+ */
 export const isUndecided = ({ differ, majority, members }: DataComparison): boolean =>
   differ && majority.length === 0 && new Set(members.map(({ status }) => status.version)).size === 1;
 
 /**
- * Returns the members to replace and the alarms to disarm; undefined if no repair is needed or possible. Hashes count
- * more than alarms: if the leader is corrupt, its alarm names a follower (`PeriodicCheck` in
- * https://github.com/etcd-io/etcd/blob/main/server/etcdserver/corrupt.go).
+ * Plans the repair of corrupt data: the members to replace and the alarms to disarm. Undefined if no repair is needed
+ * or possible. A member with the majority's hash is kept even if an alarm names it, because a corrupt leader blames a
+ * follower (`PeriodicCheck` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/corrupt.go).
  */
 export function repairOf({ members, majority, alarms, voterIds }: DataComparison): Corruption | undefined {
   const isAlone = voterIds.length === 1 && voterIds.some((id) => alarms.includes(id));

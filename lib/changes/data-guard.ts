@@ -13,7 +13,10 @@ import type { EtcdApi } from "./etcd-api";
 
 export type DataFindings = Pick<ClusterState, "corruption" | "compared" | "provenSound">;
 
-/** Whether the step copies data, discards it, or declares it sound. */
+/**
+ * Whether a step is only safe once it is known which members have correct data. True for adding, replacing or removing
+ * a member, which copies or discards data, and for disarming the CORRUPT alarm.
+ */
 const choosesData = ({ kind }: Step): boolean => !["create", "start", "restart"].includes(kind);
 
 export const presentVoters = (state: ClusterState): ListedMember[] =>
@@ -22,9 +25,10 @@ export const presentVoters = (state: ClusterState): ListedMember[] =>
   );
 
 /**
- * Compares the data of the running members. That is too expensive to repeat before each step.
+ * Compares the running members' data hashes, and returns which members were checked and which are corrupt. Hashing is
+ * expensive, so callers reuse the result between steps.
  *
- * @returns no findings without a quorum, or if the database is too large
+ * @returns an empty object without a quorum, or for a large database unless `evenIfLarge` is set
  * @throws {ExternalError} if a step depends on which data is correct, and the comparison does not show it
  */
 export async function inspectData(
@@ -65,8 +69,8 @@ export async function inspectData(
 }
 
 /**
- * Whether the member has the majority's hash, and no alarm names it. `ClusterState.compared` is wider: it includes
- * learners, and members whose hash no other member has confirmed.
+ * Whether a member's data is confirmed to be intact: it has the majority's hash, and no CORRUPT alarm names it. This is
+ * stricter than `ClusterState.compared`, which includes learners and members with an unconfirmed hash.
  */
 function isProvenSound({ id }: ListedMember, { majority, sound }: DataComparison): boolean {
   const member = sound.find(({ status }) => status.memberId === id);
@@ -75,7 +79,7 @@ function isProvenSound({ id }: ListedMember, { majority, sound }: DataComparison
 
 /**
  * Creates the error that refuses a step while the members' data differs and no majority agrees. A member that starts
- * could copy a corrupt leader, and form a majority with it. A member that leaves may have the only sound copy.
+ * could copy a corrupt leader's data, and form a majority with it. A removed member may have the only intact copy.
  */
 function undecidedError({ kind, member }: Step, { members }: DataComparison): ExternalError {
   const started = kind === "restart" ? "restarted" : "started";

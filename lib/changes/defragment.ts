@@ -15,7 +15,7 @@ export interface DefragmentedMember {
   readonly name: string;
   readonly bytesBefore: number;
   readonly bytesAfter: number;
-  /** Why it was not defragmented. */
+  /** Why the member was not defragmented; undefined if it was. */
   readonly skipped?: string | undefined;
 }
 
@@ -33,7 +33,7 @@ interface DefragmentOptions extends WaitOptions {
 const CALL_TIMEOUT_MS = 3_600_000;
 /** Minimum share of free space in a database that justifies pausing its member. */
 const MIN_FREE_PERCENT = 5;
-/** Size of a write-ahead log file. etcd needs room for the next one, besides the copy of the database. */
+/** Size of one etcd write-ahead log file. Defragmenting needs this much disk space on top of the database's copy. */
 const LOG_FILE_BYTES = 64e6;
 
 /**
@@ -42,7 +42,7 @@ const LOG_FILE_BYTES = 64e6;
  *
  * @param client is connected to all members of `connection`
  * @throws {UsageError} if the quorum needs every member, and downtime is not allowed
- * @throws {ExternalError} if the members are not healthy in time, or an endpoint may hide members that were not reached
+ * @throws {ExternalError} if the members are not healthy in time, or some were missed behind a possible load balancer
  */
 export async function defragment(
   client: ClusterClient,
@@ -72,7 +72,7 @@ export async function defragment(
   const leaderLast = members.toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader));
 
   const results: DefragmentedMember[] = [];
-  /** The endpoint at which each member was reached, by its ID. */
+  /** Maps the ID of each member reached so far to the endpoint that led to it. */
   const reached = new Map<string, string>();
   for (const { member } of leaderLast) {
     const before = await getStatus(member);
@@ -108,8 +108,8 @@ export async function defragment(
 }
 
 /**
- * Rethrows the error of a defragmentation, with advice if the disk is full. etcd does not report its free disk space,
- * and keeps a failed copy until it restarts.
+ * Rethrows a defragmentation error. If the disk is full, it adds the advice to delete the incomplete database copy,
+ * which etcd keeps until it restarts. The space cannot be checked in advance, because etcd does not report it.
  */
 function explainFullDisk(cause: unknown, name: string, status: MemberStatus): never {
   if (!(cause instanceof EndpointProblem) || !/no space left|disk quota exceeded/.test(cause.detail)) {
@@ -126,8 +126,9 @@ function explainFullDisk(cause: unknown, name: string, status: MemberStatus): ne
 }
 
 /**
- * Reports the voters that no endpoint led to. It only warns if all endpoints are members' own client URLs, because the
- * user chose those members. Otherwise it throws: a load balancer stands for the whole cluster, but leads to one member.
+ * Reports the voters that were not defragmented because no endpoint led to them. If every endpoint is a member's own
+ * client URL, the user chose those members, so this prints a warning. Otherwise it throws, because an endpoint may be a
+ * load balancer, with which the user meant the whole cluster.
  */
 function reportMissed(
   listed: readonly ListedMember[],
@@ -179,7 +180,7 @@ const freePercent = ({ dbSizeBytes, dbSizeInUseBytes = 0 }: MemberStatus): numbe
 const hasFreeSpace = (status: MemberStatus): boolean =>
   freePercent(status) >= MIN_FREE_PERCENT || status.alarms.some(({ type }) => type === "NOSPACE");
 
-/** Makes another member the leader, if there is one that can vote. */
+/** Moves the leadership to another voter, if there is one, before the leader is defragmented. Throws if that fails. */
 async function handOverFirst(
   leaderId: string,
   listed: readonly ListedMember[],

@@ -5,7 +5,10 @@ import { pollUntil } from "../common/poll";
 import type { WaitOptions } from "./health";
 import { send, type EtcdRequest } from "./membership";
 
-/** Action of a downgrade request, as a number: the names in etcd3's types differ from those in its messages. */
+/**
+ * The `ENABLE` action of etcd's downgrade request. It is a number, because the etcd3 package's TypeScript types and
+ * protobuf messages disagree on the names.
+ */
 const ENABLE = 1;
 const CANCEL = 2;
 
@@ -17,8 +20,8 @@ const downgrade =
 const POLL_MS = 200;
 
 /**
- * Lets etcd change the data of all members to the format of the previous minor version. After that, they can be
- * restarted with it one at a time: https://etcd.io/docs/v3.7/downgrades/downgrade_3_6/
+ * Enables an etcd downgrade, and waits until all members have converted their data to the previous minor version. They
+ * can then be restarted with that version one at a time: https://etcd.io/docs/v3.7/downgrades/downgrade_3_6/
  *
  * @param version the minor version to return to, for example `3.5`
  * @throws {ExternalError} if etcd rejects this, or takes too long

@@ -16,7 +16,7 @@ export type Credentials = Pick<ClusterConnection, "tls" | "user" | "connectTo">;
 /** The members to which a request may be sent. */
 type Via = readonly ListedMember[];
 
-/** The etcd requests that steps need. Each request can be repeated. Failures are `ExternalError`s. */
+/** The etcd operations for changing a cluster's members. Each is safe to repeat. Failures are `ExternalError`s. */
 export interface EtcdApi {
   /** Adds a learner unless it is already listed, and returns `ETCD_INITIAL_CLUSTER` for its start. */
   addLearner(via: Via, member: NewMember): Promise<string>;
@@ -25,12 +25,17 @@ export interface EtcdApi {
   remove(via: Via, member: ListedMember): Promise<void>;
   /** Waits until the members are healthy, and returns their statuses, which all name the same leader. */
   untilHealthy(members: Via, options: HealthOptions): Promise<readonly MemberStatus[]>;
-  /** Tries once to make a member the leader, and fails with an `EndpointProblem`. The leader must be in `via`. */
+  /**
+   * Transfers the leadership to `to`, without retrying. `via` must include the current leader. A failure is an
+   * `EndpointProblem`.
+   */
   moveLeader(via: Via, to: ListedMember): Promise<void>;
   compareData(members: Via, options?: { readonly evenIfLarge: boolean }): Promise<DataComparison>;
-  /** Clears the alarms CORRUPT of these members. */
+  /** Disarms the CORRUPT alarms of the members in `memberIds`. */
   disarm(via: Via, memberIds: readonly string[]): Promise<void>;
-  /** Waits until all members have data in the format of this minor version. */
+  /**
+   * Enables an etcd downgrade to the minor version `version`, and waits until all members have converted their data.
+   */
   prepareDowngrade(members: Via, version: string, timeoutMs: number): Promise<void>;
   cancelDowngrade(via: Via): Promise<void>;
   updateUsers(via: Via, users: MemberUsers): Promise<void>;

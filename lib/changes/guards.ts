@@ -33,7 +33,7 @@ const GUARDS = [
 ];
 
 /**
- * Refuses a change that would lose data or the quorum, with the error of the first guard that objects.
+ * Runs all safety checks on a planned change, and throws the first error if it would lose data or the quorum.
  *
  * @throws {UsageError} if the definition asks for such a change
  * @throws {ExternalError} if data is missing
@@ -45,7 +45,7 @@ export function checkGuards(context: GuardContext): void {
   }
 }
 
-/** Refuses to turn TLS on or off. The members could not connect to each other during the change. */
+/** Returns an error if the change turns TLS on or off. The members could not connect to each other meanwhile. */
 function otherScheme({ state: { wanted, listed } }: GuardContext): UsageError | undefined {
   const schemes = (urls: readonly string[]): Set<string> => new Set(urls.map((url) => new URL(url).protocol));
   const old = schemes(listed.flatMap(({ peerUrls }) => peerUrls));
@@ -86,8 +86,8 @@ function startWithOtherRelease({ state, steps }: GuardContext): UsageError | und
 }
 
 /**
- * Refuses to add or replace a member during a downgrade. The new member could not start: see `allowedVersionRange` in
- * etcd's server/etcdserver/cluster_util.go.
+ * Returns an error if a member would be added or replaced during a downgrade. The new member could not start: see
+ * `allowedVersionRange` in etcd's server/etcdserver/cluster_util.go.
  */
 function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undefined {
   const releases = dataReleasesIn(state);
@@ -105,8 +105,8 @@ function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undef
 }
 
 /**
- * Refuses to undo an unfinished upgrade while the last member with the old release leaves. etcd would then complete the
- * upgrade, and reject that release.
+ * Returns an error if the change rolls back an unfinished upgrade, but removes or replaces the last member that has the
+ * old version. Without that member, etcd would complete the upgrade, and reject the old version.
  */
 function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undefined {
   const to = wantedReleaseIn(state);
@@ -128,7 +128,7 @@ function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undef
   );
 }
 
-/** Refuses to change a member's peer URL, because the others would still use the old one. */
+/** Returns an error if a member's peer URL would change, because its peers would still use the old URL. */
 function movedPeers({ state: { wanted, actual, listed } }: GuardContext): UsageError | undefined {
   for (const { name, peerUrl } of wanted) {
     const known = listed.find((entry) => entry.name === name)?.peerUrls;
@@ -143,8 +143,8 @@ export const movedPeerError = (oldUrl: string): UsageError =>
   restoreRequiredError(`the address and peer port of the member at ${oldUrl} cannot be changed`);
 
 /**
- * Refuses to remove a running member while the members get new CAs. It would keep the old CAs, so the others could not
- * count on its vote.
+ * Returns an error if a running member would be removed in the same run that replaces the CAs. That member would keep
+ * the old CAs, so it could no longer connect to its peers, which may need its vote.
  */
 function removalWithNewCas({ state, steps }: GuardContext): UsageError | undefined {
   const leaving = steps.find(({ kind, member }) => kind === "remove" && isRunning(member, state));
@@ -154,12 +154,15 @@ function removalWithNewCas({ state, steps }: GuardContext): UsageError | undefin
   });
 }
 
-/** How much larger a database file can be than its pages: `AllocSize` in https://github.com/etcd-io/bbolt. */
+/**
+ * The most unused space that bbolt preallocates at the end of a database file: `AllocSize` in
+ * https://github.com/etcd-io/bbolt.
+ */
 const PREALLOCATED_BYTES = 16 * 2 ** 20;
 
 /**
- * Refuses a new quota that a database has already reached, because etcd would reject all writes. etcd counts all pages,
- * including free ones. A database that has filled its present quota is not a reason to refuse other changes.
+ * Returns an error if the backend quota changes to a size that a database has already reached, including its free
+ * pages. etcd would then reject all writes. An unchanged quota is never an error, even if it is exceeded.
  */
 function smallQuota({ state }: GuardContext): UsageError | undefined {
   const { wanted, actual, listed, statuses } = state;
@@ -181,8 +184,8 @@ function smallQuota({ state }: GuardContext): UsageError | undefined {
 }
 
 /**
- * Refuses to continue if a member has a copy of another's data directory. Two members with the same ID would damage
- * each other's data.
+ * Returns an error if a member has a copy of another's data directory. Two members with the same ID would damage each
+ * other's data.
  */
 function copiedData({ state }: GuardContext): ExternalError | undefined {
   const members = state.actual
@@ -200,7 +203,7 @@ function copiedData({ state }: GuardContext): ExternalError | undefined {
 }
 
 /**
- * Refuses to continue if too few members have their data to form a quorum. Without this check, the members would start
+ * Returns an error if too few members have their data to form a quorum. Without this check, the members would start
  * again as a new, empty cluster.
  */
 function lostData({ state }: GuardContext): ExternalError | undefined {

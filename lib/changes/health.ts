@@ -14,24 +14,25 @@ import { REQUIRED_CHECKS, verifyOnce } from "../verification/verify";
 import { rootRoleRemedy } from "./membership";
 
 const QUORUM_CHECKS = [oneLeader, raftTerm, raftLag, raftRequest];
-/**
- * Returns the advice to run `verify`. Repairing corrupt data depends on all members, and only some are checked here.
- */
+/** Returns the advice to run `verify`, for problems such as corrupt data whose diagnosis needs all members. */
 export const seeVerify = (): string => `run ${quotedCommand("verify")}, and follow its advice`;
 const POLL_MS = 100;
-/** Delay before the wait is reported to the user. Members often need this long after a restart. */
+/** How long to wait for healthy members before telling the user. Members often need this long after a restart. */
 const REPORT_AFTER_MS = 5000;
 
 export interface WaitOptions extends Progress {
-  /** How long to wait, each time, until the members are ready for the next change. */
+  /** Timeout for each wait until the members are ready for the next change. */
   readonly timeoutMs: number;
 }
 
 export interface HealthOptions {
   readonly timeoutMs: number;
-  /** Begins the error message, for example `the other members are not healthy, so etcd-1 is not changed`. */
+  /**
+   * Start of the error message if the members stay unhealthy, for example
+   * `the other members are not healthy, so etcd-1 is not changed`.
+   */
   readonly problem: string;
-  /** Whether the change repairs the cause of the alarm CORRUPT. @default false */
+  /** Whether the health check ignores a CORRUPT alarm, because the pending change repairs its cause. @default false */
   readonly isRepair?: boolean;
   /** Is called while members are unhealthy. Can throw to stop waiting. */
   readonly onUnhealthy?: () => Promise<void>;
@@ -40,7 +41,7 @@ export interface HealthOptions {
 /**
  * Waits until members are healthy, so that the next change cannot cost the quorum.
  *
- * @param check a simulation replaces it with a model
+ * @param check runs the health checks; simulation tests replace it
  * @returns the statuses of the members, which all name the same leader
  * @throws {ExternalError} if they are not healthy in time, or waiting cannot help
  */

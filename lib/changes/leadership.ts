@@ -6,30 +6,32 @@ import type { HealthOptions } from "./health";
 import { decimal } from "./membership";
 
 /**
- * How long the members may take to follow the new leader. It allows for a few requests that time out, but is short,
- * because a follower that is cut off serves nothing.
+ * Timeout for all members to follow the new leader after a leadership transfer. It allows for a few timed-out requests,
+ * but is short, because a member that cannot reach the new leader serves no clients meanwhile.
  */
 const HANDOVER_TIMEOUT_MS = 15_000;
-/** Advice after a failed handover. Linux waits up to 120 s before it resends dropped packets (`TCP_RTO_MAX`). */
+/**
+ * Advice after a failed leadership transfer. Linux waits up to 120 s before it resends dropped packets (`TCP_RTO_MAX`).
+ */
 const RECONNECT_ADVICE = "after you repair the network, the members can take 2 minutes to reconnect";
 
 export interface Handover {
   readonly leader: ListedMember;
-  /** The next leader: a voter that has just passed the health check. */
+  /** The voter that is to become the leader. */
   readonly next: ListedMember;
   /** Moves the leadership to a member, or rejects with an `EndpointProblem`. */
   readonly moveLeader: (to: ListedMember) => Promise<void>;
-  /** Repeats the health check that preceded the handover. */
+  /** Waits until the members are healthy, and returns their statuses. Called after the leadership has moved. */
   readonly untilHealthy: (options: HealthOptions) => Promise<readonly MemberStatus[]>;
   readonly onLine: (line: string) => void;
 }
 
 /**
- * Moves the leadership, and checks that the others follow the new leader. Only this shows whether the followers can
- * reach each other: etcd needs minutes to notice dropped packets between them.
+ * Transfers the leadership, and checks that all members follow the new leader. The check can reveal a broken link
+ * between two followers, which etcd itself needs minutes to notice.
  *
- * @returns the problem if the leadership was not moved
- * @throws {ExternalError} if the others do not follow; it first tries to move the leadership back
+ * @returns the error if the transfer request failed; undefined on success
+ * @throws {ExternalError} if a member does not follow the new leader, after trying to move the leadership back
  */
 export async function handOver(handover: Handover): Promise<EndpointProblem | undefined> {
   const { leader, next, moveLeader, untilHealthy, onLine } = handover;
@@ -52,7 +54,8 @@ export async function handOver(handover: Handover): Promise<EndpointProblem | un
 }
 
 /**
- * Asks the leader among the client's members to hand over. The others reject this request.
+ * Transfers the leadership to `to`. The client's endpoints must include the current leader, because followers reject
+ * this request.
  *
  * @throws {EndpointProblem}
  */

@@ -7,7 +7,7 @@ const TAIL_BYTES = 256 * 1024;
 const MAX_LINES = 5;
 const MAX_LINE_LENGTH = 400;
 
-/** Returns the errors in etcd's log after `offset`, or else its last lines. */
+/** Returns the last few errors in an etcd log after the byte `offset`, or the last lines if there are no errors. */
 export function lastErrors(logFile: string, offset = 0): string[] {
   const tail = tryOrUndefined(() =>
     readPart(logFile, Math.max(offset, statSync(logFile).size - TAIL_BYTES), TAIL_BYTES),
@@ -69,7 +69,7 @@ function messageIn(entry: Record<string, unknown> | undefined): string | undefin
   return `${String(msg)}: ${cause}`;
 }
 
-/** Parses a line in one of the formats of `etcd.settings.logFormat`. */
+/** Parses a line of etcd's log, in JSON or console format, into its fields; undefined if it is in neither format. */
 function parseEntry(line: string): Record<string, unknown> | undefined {
   const [, level, rest] = /^\S+\t([a-z]+)\t(.+)$/.exec(line) ?? [];
   if (rest === undefined) return parseJson(line);

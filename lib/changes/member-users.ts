@@ -21,8 +21,8 @@ import type { Progress } from "../common/print";
 import { untilAccepted } from "./membership";
 
 /**
- * Returns the names of the members' etcd users, which they need to take backups, and on AWS to join. Undefined if the
- * target has no such users, or if the names are unknown because `pki` did not issue the certificates.
+ * Returns the etcd user names with which members log in to take backups, and on AWS to join the cluster. Undefined if
+ * members on this target do not log in, or if `cdktf-etcd pki` did not issue their certificates, which set the names.
  */
 export function memberUsers(
   { name, target }: Pick<Cluster, "name" | "target">,
@@ -35,7 +35,10 @@ export function memberUsers(
   return [...new Set(members.map((member) => member.name))];
 }
 
-/** The users to which `auth: true` gives the role root. */
+/**
+ * Returns the etcd users that get the root role if the definition has `auth: true`: root, operator and the members'
+ * users.
+ */
 export function managedUsers(cluster: Cluster): string[] {
   if (cluster.auth !== true) return [];
   return [
@@ -43,22 +46,26 @@ export function managedUsers(cluster: Cluster): string[] {
   ];
 }
 
-/** Returns the sign that an existing user with a managed name belongs to an application; empty if there is none. */
+/**
+ * Checks whether an etcd user whose name cdktf-etcd needs (root, operator or a member's name) seems to belong to an
+ * application. Returns the evidence, for example `["etcd-0 has a password"]`, or an empty array.
+ */
 export function conflictOf(name: string, roles: readonly string[], withPassword: boolean): string[] {
   if (withPassword) return [`${name} has a password`];
   const isMember = name !== ROOT && name !== OPERATOR;
   return isMember && roles.some((role) => role !== ROOT) ? [`${name} has other roles than root`] : [];
 }
 
-/** Names of the members' etcd users. */
+/** The etcd users with which members log in: the names that should exist, and the names to delete. */
 export interface MemberUsers {
   readonly wanted: readonly string[];
-  /** Users of members that have left. */
+  /** Names of the etcd users to delete, because their members have left the cluster. */
   readonly former: readonly string[];
 }
 
 /**
- * Creates the members' missing users, and deletes those of former members. Does nothing without authentication.
+ * Ensures that each member has an etcd user with the root role, and deletes the users of removed members. Does nothing
+ * if authentication is disabled.
  *
  * @throws {ExternalError} if an application's user has the name of a member, or the members reject a request
  */
@@ -77,7 +84,8 @@ export async function updateUsers(
 }
 
 /**
- * Creates the missing users of these members. Only for clusters whose certificates `cdktf-etcd pki` manages.
+ * Ensures that each named member has an etcd user with the root role: creates missing users, and grants the role to
+ * existing ones. Only for clusters whose certificates `cdktf-etcd pki` manages.
  *
  * @returns the users that got the role root, or undefined if authentication is not enabled
  * @throws {ExternalError} if an application's user has the name of a member
@@ -109,7 +117,8 @@ async function ensureMemberUsers(
 }
 
 /**
- * Deletes the users of removed members, whose certificates are still valid.
+ * Deletes the etcd users of removed members, so that their still valid certificates no longer grant access. Keeps users
+ * that have a password, because those may belong to an application.
  *
  * @throws EndpointProblem
  */

@@ -14,7 +14,10 @@ import { WAIT_LONGER } from "./time-limit";
  */
 const ACCEPT_TIMEOUT_MS = 60_000;
 const RETRY_MS = 200;
-/** Matches a URL with only safe characters. Others could add an entry to the peer list, or a line to the env file. */
+/**
+ * Matches a URL that is safe to put in `ETCD_INITIAL_CLUSTER`. A comma or newline, for example, could inject a peer or
+ * a line in etcd's environment file.
+ */
 const PLAIN_URL = /^[\w.:/[\]-]+$/;
 
 export const rootRoleRemedy = (): string =>
@@ -29,7 +32,7 @@ export interface EtcdRequest {
   readonly call: MemberRequest<unknown>;
   /** Matches the error that counts as success, because an earlier attempt has already carried out the request. */
   readonly done?: RegExp;
-  /** How long a learner may take to get all data. After that, the next run goes on waiting. */
+  /** How long to retry while etcd rejects the request because a learner is not yet in sync with the leader. */
   readonly catchUpMs?: number;
   /** Is called before the request is repeated. Can throw to stop waiting. */
   readonly onWait?: () => Promise<void>;
@@ -67,9 +70,9 @@ export async function askMembers(
 }
 
 /**
- * Adds a learner, if it is not in the list yet.
+ * Adds a member to the cluster as a learner, unless it is already in etcd's member list.
  *
- * @returns `ETCD_INITIAL_CLUSTER` for its start
+ * @returns the `ETCD_INITIAL_CLUSTER` with which to start the new member
  * @throws {ExternalError} if the members reject it
  */
 export async function addLearner(
@@ -105,7 +108,7 @@ function peerEntry(decimalId: string, url: string): string {
   });
 }
 
-/** Sends a request until the members accept it, or report that it is done. */
+/** Sends a request, and retries until etcd accepts it or reports that it was already carried out. Throws on timeout. */
 export async function send(client: ClusterClient, request: EtcdRequest, signal: AbortSignal): Promise<void> {
   await untilAccepted(request, signal, () =>
     ask(client, request.call).catch((error: unknown) => {
@@ -119,7 +122,10 @@ async function ask<T>(client: ClusterClient, request: MemberRequest<T>): Promise
   return (await client.hedged((member) => member.call(request))).value;
 }
 
-/** Repeats a request until the members accept it. A learner may need long to get all data. */
+/**
+ * Retries a request until etcd accepts it, and returns its result. Gives up after 60 s, or after `catchUpMs` if etcd is
+ * waiting for a learner to catch up. Authentication errors are not retried.
+ */
 export async function untilAccepted<T>(
   { purpose, catchUpMs = 0, onWait }: Pick<EtcdRequest, "purpose" | "catchUpMs" | "onWait">,
   signal: AbortSignal,

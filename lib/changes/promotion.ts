@@ -10,10 +10,10 @@ const POLL_MS = 100;
 
 interface Promotion {
   readonly learner: ListedMember;
-  /** A client for the other members. */
+  /** A client for the cluster's members, excluding the learner that is being promoted. */
   readonly others: ClusterClient;
   readonly withClient: <T>(via: ListedMember[], use: (client: ClusterClient) => Promise<T>) => Promise<T>;
-  /** How long the learner may take to get all data. */
+  /** How long the learner may take to catch up with the leader. */
   readonly catchUpMs: number;
   /** Is called while the learner is not ready. Can throw to stop waiting. */
   readonly onWait: () => Promise<void>;
@@ -21,8 +21,10 @@ interface Promotion {
 }
 
 /**
- * Promotes a learner once it stores new entries. etcd only requires 90 % of the leader's log (`isLearnerReady` in
- * etcdserver), which a learner still has after its disk hangs. As the second voter, it would stop the cluster.
+ * Promotes a learner to a voter, after checking that it applies new Raft entries.
+ *
+ * etcd's own check only requires 90 % of the leader's log (`isLearnerReady` in etcdserver), so a learner with a hung
+ * disk can pass it. Promoting such a learner in a cluster with one voter would lose the quorum.
  *
  * @throws {ExternalError} if the learner does not catch up in time, or the members reject the request
  */
@@ -66,7 +68,7 @@ async function untilNewEntryApplied(purpose: string, promotion: Promotion): Prom
   });
 }
 
-/** Adds an entry to the Raft log without writing a key, and returns an index that includes it. */
+/** Appends an entry to the Raft log without writing a key, and returns a Raft index at or after that entry. */
 async function appendEntry(client: ClusterClient): Promise<bigint> {
   const { value: status } = await client.hedged(async (member) => {
     await listAlarms(member);
@@ -75,7 +77,10 @@ async function appendEntry(client: ClusterClient): Promise<bigint> {
   return status.raftIndex;
 }
 
-/** Returns why the learner has not applied an entry. Undefined if it has, or if this user cannot ask it. */
+/**
+ * Returns why the learner has not yet applied the Raft entry at `index`. Undefined if it has, or if that cannot be
+ * checked because learners reject password logins.
+ */
 async function whyNotApplied(index: bigint, promotion: Promotion): Promise<string | undefined> {
   const { learner, others, withClient } = promotion;
   // A new member publishes its client URL some time after its start.

@@ -15,7 +15,7 @@ import type { WaitOptions } from "./health";
 /** Returns the oldest release among the members, which determines the data format. Undefined for a new cluster. */
 export const dataReleaseIn = (state: ClusterState): string | undefined => dataReleasesIn(state)[0];
 
-/** Returns the etcd releases that last used the listed members' data, oldest first. */
+/** Returns the etcd release that each member with data runs or last ran, oldest first. */
 export function dataReleasesIn({ actual, listed }: ClusterState): string[] {
   return actual
     .filter(({ name }) => listed.some((entry) => entry.name === name))
@@ -27,7 +27,7 @@ export function dataReleasesIn({ actual, listed }: ClusterState): string[] {
 export const wantedReleaseIn = ({ wanted }: ClusterState): string | undefined =>
   wanted[0]?.settings["etcd.release"];
 
-/** Returns an error if members with data of `dataRelease` cannot change directly to `release`. */
+/** Returns an error if a cluster whose data is from etcd `dataRelease` cannot switch directly to `release`. */
 export function releaseRefusal(
   dataRelease: string,
   release: string,
@@ -51,16 +51,19 @@ export function releaseRefusal(
   return problem && new UsageError(problem.message, { remedy: problem.remedy });
 }
 
-/** What the cluster needs before its members get the wanted release. */
+/** The preparation for an etcd upgrade or downgrade, which runs before the members restart with the new release. */
 export interface ReleaseChange {
-  /** Lines for the plan. */
+  /** Lines that describe the preparation for the upgrade or downgrade, in the plan shown to the user. */
   readonly summary: readonly string[];
-  /** Whether the members change to another minor version, which a backup must be able to undo. */
+  /** Whether to take a backup first, because the members change to a different minor version of etcd. */
   readonly needsBackup: boolean;
   run(etcd: EtcdApi, options: WaitOptions): Promise<void>;
 }
 
-/** The minor version of a downgrade that is enabled, although the definition no longer asks for it. */
+/**
+ * Returns the target minor version of an etcd downgrade that is still enabled, although the definition no longer asks
+ * for it. Undefined if there is no such downgrade, or no quorum.
+ */
 export function abandonedDowngradeIn(state: ClusterState): string | undefined {
   const target = state.statuses?.find(({ downgradeTarget }) => downgradeTarget)?.downgradeTarget;
   const wanted = wantedReleaseIn(state);
@@ -68,7 +71,7 @@ export function abandonedDowngradeIn(state: ClusterState): string | undefined {
   return minorVersion(target) === minorVersion(wanted) ? undefined : minorVersion(target);
 }
 
-/** Whether the members change to a later minor version, or have yet to finish that. */
+/** Whether the definition asks for a newer minor version of etcd than at least one member has. */
 export function isUpgrade(state: ClusterState): boolean {
   const from = dataReleaseIn(state);
   const to = wantedReleaseIn(state);

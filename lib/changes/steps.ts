@@ -25,8 +25,8 @@ export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOth
   readonly state: ClusterState;
   readonly machines: Machines;
   /**
-   * Compares the data of voters that this run has not compared yet, and throws if the step must not go ahead. The
-   * health check does not compare large databases.
+   * Compares the voters' data by hash, unless this command has already done so, and throws if the result makes the step
+   * unsafe. A health check is not enough, because it does not hash large databases.
    */
   readonly requireCompared: () => Promise<void>;
 }
@@ -38,7 +38,7 @@ export const noQuorum = (): ExternalError =>
     remedy: `see ${quotedCommand("verify")}; members that still run must be in the definition until the quorum is back\n${WAIT_LONGER}\nif most members are lost, remove them from the definition, and run ${quotedCommand("restore")}`,
   });
 
-/** Observes the cluster until `isReached` is true. Returns false after a timeout. */
+/** Polls the cluster's state until `isReached` returns true. Returns false after a timeout. */
 export function untilObserved(
   machines: Machines,
   { signal, timeoutMs }: WaitOptions,
@@ -56,8 +56,9 @@ export function carryOut(step: Step, context: StepContext): Promise<void> {
 }
 
 /**
- * Before a `create` step, sets aside the data from a first deploy that had different members and never reached a
- * quorum. That data belongs to a different cluster, and must be gone from all machines before any member starts.
+ * Before a `create` step, stops the member and moves its data aside if that is left over from a failed first deploy
+ * with a different member list. Such data belongs to a different cluster, and must be gone from all machines before any
+ * member starts.
  */
 export async function discardFirstAttempt(
   { kind, member }: Step,
@@ -86,9 +87,9 @@ async function start(step: Step, context: StepContext): Promise<void> {
 }
 
 /**
- * Sets aside the damaged data of a member that cannot start, so that the following steps replace the member.
+ * Moves aside the damaged data of a member that cannot start, so that the member can rejoin with a fresh copy.
  *
- * @throws {LostDataError} if the others cannot form a quorum
+ * @throws {LostDataError} if the remaining voters are too few for a quorum
  */
 export async function setDamagedDataAside(
   name: string,
@@ -111,8 +112,8 @@ export async function setDamagedDataAside(
 }
 
 /**
- * Whether this run has compared the data of these members, and all members run the same release. Between releases, a
- * comparison tolerates different hashes.
+ * Whether `members` are known to have the same data: this command has compared their hashes, and all members run the
+ * same etcd release. With mixed releases, the comparison proves nothing, because it tolerates different hashes.
  */
 const areKnownToAgree = (
   members: readonly ListedMember[],
@@ -122,8 +123,8 @@ const areKnownToAgree = (
   statuses.every(({ version }) => version === statuses[0]!.version);
 
 /**
- * Throws unless the members other than `name` include a quorum with the same data. etcd's initial corruption check also
- * fails on a sound member, if a different one is corrupt.
+ * Throws unless the members other than `name` include a quorum with the same data. Called before the data of `name` is
+ * moved aside, because an intact member fails etcd's initial corruption check too if one of its peers is corrupt.
  */
 async function requireSameData(name: string, machines: Machines): Promise<void> {
   const others = othersThan(name, (await machines.observe()).listed);
@@ -208,7 +209,7 @@ async function stopAndSetAside(name: string, machines: Machines): Promise<void> 
   await machines.setDataAside(name);
 }
 
-/** Finds a step's member in etcd's list, by name or peer URL. A member that has never started has no name. */
+/** Finds a member in etcd's member list. `name` can be a peer URL, because a member has no name until it starts. */
 const entryOf = (name: string, { listed }: ClusterState): ListedMember | undefined =>
   listed.find((entry) => entry.name === name || entry.peerUrls.includes(name));
 
@@ -218,8 +219,8 @@ const othersThan = (name: string, listed: readonly ListedMember[]): ListedMember
   listed.filter((entry) => entry.name !== name);
 
 /**
- * Refuses a restart that would cost the quorum because another voter has never started. A voter counts for the quorum
- * at once, but has no client URL to check until it has joined the others.
+ * Throws if restarting `memberName` would lose the quorum because another voter was added but has never started. The
+ * health check misses such a voter: it already counts for the quorum, but has no client URL yet.
  */
 async function refuseUnstartedVoter(memberName: string, context: StepContext): Promise<void> {
   const voters = votersOf(context.state.listed);
@@ -241,7 +242,10 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
   );
 }
 
-/** Waits for the other voters, so that two members are never unavailable at once. A leader then hands over. */
+/**
+ * Waits until the other voters are healthy, so that the member `name` can be stopped or added safely. Corrupt,
+ * unreachable and unstarted voters are skipped. If `name` is the leader, this then tries to transfer the leadership.
+ */
 async function untilOthersHealthy(name: string, context: StepContext): Promise<void> {
   const { state, machines, timeoutMs, requireCompared, onLine } = context;
   const others = votersOf(othersThan(name, state.listed)).filter(

@@ -6,9 +6,9 @@ import { memberMetrics } from "../verification/probes/metrics";
 const TIMEOUT_MS = 2000;
 
 /**
- * Finds the leader from the members' metrics, which need neither a user nor a quorum.
+ * Finds the leader by reading each member's `/metrics`, which needs neither a login nor a quorum.
  *
- * @returns the leader's endpoint; undefined if none responds
+ * @returns the leader's endpoint; undefined if no member reports that it is the leader
  */
 export async function findLeader(
   endpoints: readonly string[],
@@ -24,10 +24,10 @@ export async function findLeader(
 }
 
 /**
- * Stops the followers, then the leader. While a follower is connected, a leader that stops waits up to 7 s for it to
+ * Stops the followers, then the leader. If the leader were stopped first, it would wait up to 7 s for a follower to
  * take over (`TryLeadershipTransferOnShutdown` in etcdserver/server.go).
  *
- * @param stop stops some members at the same time
+ * @param stop stops the given members in parallel
  */
 export async function stopLeaderLast<Member, Result>(
   members: readonly Member[],
@@ -42,7 +42,10 @@ export async function stopLeaderLast<Member, Result>(
   return [...(await first), ...last];
 }
 
-/** Like `Promise.all`, but waits for all members even if one fails, so that the lock is held until then. */
+/**
+ * Like `Promise.all`, but rejects only after all promises have settled, so that the caller does not release the
+ * cluster's lock while members are still starting or stopping.
+ */
 export async function allDone<T>(steps: readonly Promise<T>[]): Promise<T[]> {
   await Promise.allSettled(steps);
   return Promise.all(steps);

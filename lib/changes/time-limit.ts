@@ -3,9 +3,11 @@ import { parseSize } from "../cluster/units";
 import type { ClusterState } from "./cluster-state";
 
 export interface TimeLimit {
-  /** How long to wait for a member: `--timeout`, or the default for an empty database. */
+  /** How long to wait for a member: the value of `--timeout`, or a default that is extended for large databases. */
   readonly timeoutMs: number;
-  /** Whether `timeoutMs` is from `--timeout`, so that it does not grow with the database. @default false */
+  /**
+   * Whether the user set `timeoutMs` with `--timeout`. If so, it is not extended for large databases. @default false
+   */
   readonly isTimeoutGiven?: boolean | undefined;
 }
 
@@ -15,7 +17,7 @@ export interface TimeLimit {
  * corruption check does after a reboot.
  */
 const MS_PER_100_MB = 12_000;
-/** Upper bound for the database size. Members report their own sizes, and must not make a run wait forever. */
+/** Largest database size for which the timeout is extended, so that a wrongly reported size cannot make it endless. */
 const MAX_BYTES = 100e9;
 
 /** Advice for errors that occur when the limit of {@link timeLimitMs} is exceeded. */
@@ -28,8 +30,8 @@ export function timeLimitMs({ timeoutMs, isTimeoutGiven = false }: TimeLimit, da
 }
 
 /**
- * Returns the size of the largest database, or the quota if there is data of unknown size. It sets the time limit for
- * every member, because a member that is new or far behind receives a copy.
+ * Returns the size of the largest database among the members, or the backend quota if they have data but no size is
+ * known. Every member's timeout is based on this size, because a new or lagging member receives a full copy.
  */
 export function largestDatabaseBytes(state: ClusterState): number {
   const { actual, statuses = [] } = state;
@@ -48,7 +50,7 @@ export const QUOTA = "etcd.settings.quotaBackendBytes";
  */
 const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
 
-/** The quota of the definition, in bytes. */
+/** Returns the backend quota that the definition sets, in bytes, or etcd's default if it sets none. */
 export function quotaIn({ wanted }: ClusterState): number {
   const parsed = parseSize(wanted[0]?.settings[QUOTA] ?? "0");
   return (parsed.ok ? parsed.value : Infinity) || DEFAULT_QUOTA_BYTES;

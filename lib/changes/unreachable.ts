@@ -10,8 +10,8 @@ import { dataReleasesIn, wantedReleaseIn } from "./releases";
 export const hasUnreachable = ({ unreachable = [] }: ClusterState): boolean => unreachable.length > 0;
 
 /**
- * Whether a step has to wait until all machines are reachable. etcd refuses new members until it is connected to all
- * others: `mayAddMember` in server/etcdserver/server.go.
+ * Whether a planned step must be postponed because a member's machine is unreachable. For example, etcd refuses to add
+ * a member unless it is connected to all existing ones: `mayAddMember` in server/etcdserver/server.go.
  */
 export function mustWait({ kind, member }: Step, state: ClusterState, allowDowntime: boolean): boolean {
   if (!hasUnreachable(state) || kind === "start") return false;
@@ -20,8 +20,9 @@ export function mustWait({ kind, member }: Step, state: ClusterState, allowDownt
 }
 
 /**
- * The release of the members' data, if the definition has a minor version that none of them has yet. The cluster keeps
- * its version while a member is unavailable, so the next upgrade would skip one.
+ * Returns the members' oldest etcd release if the definition asks for a minor version that no member has yet, else
+ * undefined. Such an upgrade must wait for unreachable members: the cluster version cannot advance without them, so the
+ * following upgrade would skip a minor version.
  */
 export function otherMinorRelease(state: ClusterState): string | undefined {
   const wanted = minorVersion(wantedReleaseIn(state) ?? "");
@@ -38,9 +39,9 @@ const checksOf = (members: readonly UnreachableMember[]): string =>
   `check ${joinAnd(members.map(({ check }) => `\`${check}\``))}, then run the same command again`;
 
 /**
- * Creates the error for a cluster whose reachable members are not a quorum.
+ * Creates the error for a cluster in which too few members are reachable to form a quorum.
  *
- * @returns a {@link LostDataError} only if none of them has a leader
+ * @returns a {@link LostDataError} if no reachable member reports a leader, else a plain {@link ExternalError}
  */
 export function unreachableMajorityError({ unreachable = [], statuses = [] }: ClusterState): ExternalError {
   const causes = causesOf(unreachable);
@@ -50,7 +51,9 @@ export function unreachableMajorityError({ unreachable = [], statuses = [] }: Cl
     : new LostDataError(`${causes}\nthe other members have no quorum`, { remedy });
 }
 
-/** Fails a run that has done everything else, if a member's machine cannot be reached. */
+/**
+ * Throws if a member's machine is unreachable, listing the steps that must wait. Called at the end of a run or dry run.
+ */
 export function requireReachable(state: ClusterState, allowDowntime: boolean): void {
   const { unreachable = [] } = state;
   if (unreachable.length === 0) return;
@@ -68,9 +71,9 @@ export function requireReachable(state: ClusterState, allowDowntime: boolean): v
 }
 
 /**
- * Requires that all machines are reachable, for commands that change every member.
+ * Throws unless all machines are reachable. Used by commands that change every member.
  *
- * @param otherwise what to do after the members were removed from the definition
+ * @param otherwise completes the error's advice: "if a machine is gone, remove NAME from the definition, and …"
  * @throws {ExternalError} if a machine cannot be reached
  */
 export function requireAllMembers(otherwise: string, unreachable: readonly UnreachableMember[]): void {

@@ -1,7 +1,7 @@
 /** Options and help texts shared by several commands. */
 import { Command } from "commander";
 
-/** Flags and description of each option. */
+/** Flags and help text of the command-line options that several commands share. */
 export const OPTIONS = {
   cluster: ["-c, --cluster <file>", "cluster definition (default: $CDKTF_ETCD_CLUSTER, then cluster.yaml)"],
   stack: ["--stack <folder>", "synthesized stack with your own EtcdCluster; NAME=FOLDER if it has several"],
@@ -58,12 +58,12 @@ Command-line options override environment variables.
 
 /** A Commander command with chainable methods that add the shared options and examples. */
 export class CliCommand extends Command {
-  /** Creates the subcommands for Commander, so that they have these methods too. */
+  /** Overrides Commander's factory method, so that subcommands are `CliCommand`s too. */
   override createCommand(name?: string): CliCommand {
     return new CliCommand(name);
   }
 
-  /** Adds shared options by name. The help lists them in this order. */
+  /** Adds the named options from {@link OPTIONS} to this command. The help lists them in the order given. */
   commonOptions(...names: readonly (keyof typeof OPTIONS)[]): this {
     for (const name of names) {
       const [flags, description] = OPTIONS[name];
@@ -82,7 +82,7 @@ export class CliCommand extends Command {
     return this.addHelpText("after", `${details}\nExamples:${lines.join("")}`);
   }
 
-  /** Adds the options for a cluster that was deployed elsewhere. */
+  /** Adds `--endpoints`, `--cacert`, `--cert` and `--key`, for connecting to a cluster without a definition. */
   otherClusterOptions(): this {
     return this.option(
       "-e, --endpoints <urls>",
@@ -101,7 +101,7 @@ export class CliCommand extends Command {
       .commonOptions("user");
   }
 
-  /** Adds the options of `ConnectionOptions`, and help on where the endpoints come from. */
+  /** Adds all options for connecting to a cluster, and help text with `examples` and how endpoints are chosen. */
   connectionOptions(examples: readonly string[], details = ""): this {
     return this.examples(examples, `${details}${ENDPOINTS_HELP}`)
       .commonOptions("cluster", "stack")

@@ -4,19 +4,19 @@ export const EXIT = {
   ok: 0,
   /** The cluster is reachable, but unhealthy. */
   unhealthy: 1,
-  /** Invalid definition or options, or a repeated restore; no member was changed. */
+  /** The definition or the options are invalid, or a restore was refused as already done. No member was changed. */
   usage: 2,
   /** No endpoint is reachable from this machine. */
   unreachable: 3,
-  /** Terraform, a download, a port, a disk or another program failed. */
+  /** Something outside cdktf-etcd failed, e.g. Terraform, a download or a disk, or a port is in use. */
   external: 4,
   /** A bug in cdktf-etcd. */
   bug: 70,
-  /** Ctrl-C. */
+  /** The command was interrupted, e.g. by Ctrl-C. */
   interrupted: 130,
 } as const;
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-/** Runs the body of a command. It can resolve to an exit code: one of ours, or that of a program that it ran. */
+/** Runs a command's `body`. If `body` resolves to a number, that becomes the exit code. */
 export type Run = (body: (signal: AbortSignal) => Promise<number> | Promise<void>) => Promise<void>;

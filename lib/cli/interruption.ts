@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 
 /**
- * Commands that the user is advised to run again after Ctrl-C. Other commands only read, normally end with Ctrl-C, or
- * run a program that may not be safe to repeat.
+ * Commands that print "run the same command again" after Ctrl-C. A command is not listed if it is read-only, normally
+ * ends with Ctrl-C, or runs a program that may not be safe to repeat.
  */
 const REPEATABLE = ["up", "down", "roll", "defrag", "maintain", "backup", "restore", "pki", "grant"];
 

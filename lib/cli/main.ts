@@ -10,12 +10,15 @@ import { howToContinue } from "./interruption";
 import { reportError } from "./report-error";
 
 /**
- * Time within which repeated signals count as one. npm forwards Ctrl-C, so it arrives twice. Only a later signal ends
- * the command without its cleanup.
+ * Time within which repeated signals count as one, because under npm a single Ctrl-C arrives twice. A second signal
+ * after this time exits immediately, without cleanup.
  */
 const SAME_SIGNAL_MS = 500;
 
-/** Context of the running command, for the handler of a second Ctrl-C, which is outside the asynchronous context. */
+/**
+ * Context of the running command, with the advice to print after Ctrl-C. It is kept in a variable because signal
+ * handlers run outside the command's async context.
+ */
 let running: RunContext | undefined;
 
 function reportInterruption(): number {
@@ -44,7 +47,7 @@ export async function main(argv: readonly string[]): Promise<never> {
   process.exit(outcome);
 }
 
-/** Parses `argv`, runs the command and reports its errors. */
+/** Parses `argv`, runs the command, prints any error, and returns the exit code. */
 export async function runCli(argv: readonly string[], signal: AbortSignal): Promise<number> {
   let result: number = EXIT.ok;
   let command: Command;
@@ -75,8 +78,8 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
 }
 
 /**
- * Returns `bin/cdktf-etcd` for suggested commands if the user runs it from the checkout and it is not in PATH, as after
- * `npm run local`.
+ * Returns the program path to show in suggested commands: `bin/cdktf-etcd` if the CLI runs from its source checkout and
+ * is not in PATH, as after `npm run local`. Otherwise returns undefined.
  */
 function programPath(): string | undefined {
   const file = "bin/cdktf-etcd";
@@ -86,8 +89,8 @@ function programPath(): string | undefined {
 }
 
 /**
- * Fails if Node is older than 20.9. Debian 12 and Ubuntu 24.04 have Node 18, with which the other modules cannot be
- * loaded.
+ * Throws a clear error if Node is older than 20.9. Debian 12 and Ubuntu 24.04 ship Node 18, which cannot load the rest
+ * of the CLI.
  */
 function checkNode(version: string): void {
   const [major = 0, minor = 0] = version.split(".").map(Number);
@@ -99,7 +102,7 @@ function checkNode(version: string): void {
 }
 
 /**
- * Prevents a failing stream from ending the program in the middle of its work.
+ * Catches write errors on stdout or stderr, so that they do not crash the process in the middle of a command.
  *
  * @returns a function that waits for pending output (`process.exit` does not), and rejects if output was lost
  */

@@ -7,7 +7,7 @@ import { CliCommand } from "./common-options";
 import { EXIT, type Run } from "./exit-codes";
 import { terminalOf } from "./output/terminal";
 
-/** The commands in the order of `--help`, with their groups. Each file declares its command and runs it. */
+/** The CLI's commands in the order of `--help`: the name, a lazy import of the module, and the heading in the help. */
 const COMMANDS = [
   ["init", () => import("./commands/init.js"), "Deploy:"],
   ["up", () => import("./commands/up.js"), "Deploy:"],
@@ -98,8 +98,8 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
 }
 
 /**
- * Options that `refuseOptionsTakenByNpm` ignores. npm's own configuration can set them, and `--user` can contain a
- * password.
+ * Options that are exempt from the check for options that `npm run` has swallowed (`refuseOptionsTakenByNpm`). They can
+ * come from npm's own configuration, and the error would print a password in `--user`.
  */
 const NPM_OPTIONS = ["--cert", "--key", "--prefix", "--user", "--yes"];
 

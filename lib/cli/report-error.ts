@@ -42,7 +42,10 @@ export function reportError(error: unknown): ExitCode {
   return EXIT.bug;
 }
 
-/** Explains a missing peer dependency. They are optional, because only deploys need them, and they take 400 MB. */
+/**
+ * Converts "Cannot find module" for a CDKTF package into an error that says what to install, else returns undefined.
+ * These packages are optional peer dependencies, because only deploys need them, and they take 400 MB.
+ */
 function missingPackage(error: unknown): ExternalError | undefined {
   if (!(error instanceof Error && "code" in error && error.code === "MODULE_NOT_FOUND")) return undefined;
   const name = /^Cannot find module '(cdktf|constructs|@cdktf\/provider-aws)\b/.exec(error.message)?.[1];
@@ -57,8 +60,8 @@ const NO_PARENT = "check that the parent folder exists and is not read-only";
 const TOO_MANY_FILES = "close other programs, or raise the limit of open files (ulimit -n)";
 
 /**
- * Advice for errors that any file operation can cause. Other codes indicate a case that the program should have
- * handled, so a bug.
+ * Advice for the user, by errno code, for failures that any file operation can have. Other codes should be handled
+ * where they occur, and otherwise count as bugs.
  */
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ENOSPC: "free some disk space, then run the same command again",

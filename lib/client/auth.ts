@@ -6,9 +6,9 @@ import { isAboutUser, settle, type Answer } from "./problem";
 export const ROOT = "root";
 
 /**
- * Whether authentication is enabled. This tries to log in without a user name: the error shows the status. A request
- * for the status would go through the Raft log, where it makes members with 3.4 panic (`applierV3backend.Apply` in
- * their etcdserver/apply.go).
+ * Whether authentication is enabled, judging by the error of a login with an empty user name. This avoids the
+ * `AuthStatus` RPC, which goes through the Raft log and makes etcd 3.4 members panic (`applierV3backend.Apply` in their
+ * etcdserver/apply.go).
  *
  * @throws EndpointProblem
  */
@@ -38,9 +38,9 @@ function logInWithoutPassword(member: MemberClient, name: string): Promise<Answe
 }
 
 /**
- * Gives a user the role root. A new user gets no password.
+ * Grants the role root to a user. If `isNew` is true, first creates the user, without a password.
  *
- * @throws EndpointProblem, including if a user that should be new exists
+ * @throws EndpointProblem if a request fails, e.g. because `isNew` is true but the user exists
  */
 export async function grantRoot(member: MemberClient, name: string, isNew: boolean): Promise<void> {
   if (isNew) {
@@ -59,12 +59,12 @@ export const rolesOf = async (member: MemberClient, name: string): Promise<reado
 
 export interface FullAccess {
   readonly user: string;
-  /** The roles that give this access: a single role if one is enough, else all that can write. */
+  /** The roles that let the user write all keys: a single role if one is enough, else all roles with write access. */
   readonly roles: readonly string[];
 }
 
 /**
- * Returns the users who can change all keys. This needs the role `root`.
+ * Returns those of `users` who can write all keys, with the roles that allow it. The caller needs the role `root`.
  *
  * @throws EndpointProblem
  */
@@ -96,8 +96,8 @@ async function writableRanges(member: MemberClient, role: string): Promise<reado
 }
 
 /**
- * Whether the ranges together cover all keys. etcd adds up all permissions of a user. Keys that do not start with a
- * printable ASCII character hardly exist, so they do not count.
+ * Whether the permissions' key ranges together cover practically all keys: those from `!` to `~`, without a gap. Keys
+ * outside of that range are rare. The ranges are merged because etcd adds up all permissions of a user.
  */
 function coverAllKeys(ranges: readonly IPermission[]): boolean {
   let end: Buffer = Buffer.from("!");

@@ -3,9 +3,11 @@ import { EndpointProblem, type ProblemKind } from "./problem";
 interface Row {
   readonly kind: ProblemKind;
   readonly pattern: RegExp;
-  /** Limits the row to calls that need a quorum (true), or that do not (false). @default - all calls */
+  /**
+   * Applies this error pattern only to calls that need a quorum (true), or that do not (false). @default - all calls
+   */
   readonly needsQuorum?: boolean;
-  /** The message for the user. A function gets the call's timeout, which is 0 if it is unknown. */
+  /** The error message for the user, or a function that builds it from the call's timeout (0 if unknown). */
   readonly message: string | ((timeoutMs: number) => string);
   readonly remedy: string;
 }
@@ -19,12 +21,12 @@ const trustedClient =
   "Use a client certificate that is signed by the member's client CA (--trusted-ca-file).";
 
 /**
- * Matches the errors of an exceeded deadline. The member knows the deadline as well. If it gives up first, the text is
- * "context deadline…" or "Call cancelled".
+ * Matches the error messages of a gRPC call that timed out. gRPC sends the deadline to the server, so etcd may give up
+ * before the client does. The message is then "context deadline exceeded" or "Call cancelled".
  */
 const DEADLINE = /DEADLINE_EXCEEDED|Deadline exceeded|CANCELLED: Call cancelled/i;
 
-/** The row for the timeout of a call that needs a quorum. */
+/** Rule that classifies a timeout as `no-quorum` if the call needs a quorum. */
 const NOT_COMMITTED: Row = {
   kind: "no-quorum",
   needsQuorum: true,
@@ -45,8 +47,8 @@ const TIMED_OUT: Row = {
 };
 
 /**
- * Problems by error message, because etcd3 drops gRPC's error codes. The first match counts. The messages come from
- * etcd (api/v3rpc/rpctypes/error.go), Node, OpenSSL and gRPC.
+ * Rules that classify a failed request by its error message, because the etcd3 library drops gRPC's status codes. The
+ * first match wins. The messages come from etcd (api/v3rpc/rpctypes/error.go), Node, OpenSSL and gRPC.
  */
 const rows: readonly Row[] = [
   { kind: "refused", pattern: /ECONNREFUSED/, message: "connection refused", remedy: startEtcd },
@@ -241,14 +243,16 @@ const rows: readonly Row[] = [
   },
 ];
 
-/** The options of a failed call. */
+/** Details of a failed call to etcd that {@link classify} needs in order to explain a timeout. */
 export interface FailedCall {
   readonly callTimeoutMs: number;
-  /** Whether the call needs a quorum, which changes the meaning of a timeout. */
+  /** Whether the call needs a quorum. If so, a timeout is reported as `no-quorum` instead of `timed-out`. */
   readonly needsQuorum: boolean;
 }
 
-/** Turns an error of etcd, gRPC, Node or OpenSSL into a problem with a remedy. */
+/**
+ * Converts an error of etcd, gRPC, Node or OpenSSL into an {@link EndpointProblem}. Known errors get advice on a fix.
+ */
 export function classify(
   error: unknown,
   call: FailedCall = { callTimeoutMs: 0, needsQuorum: false },
@@ -264,16 +268,19 @@ export function classify(
     : fromRow(row, detail, call.callTimeoutMs, error);
 }
 
-/** Returns a marker for an error message, by which `classify` recognizes the kind. gRPC only keeps an error's text. */
+/**
+ * Returns a tag such as `[timed-out]` to put in an error message, so that {@link classify} recognizes the kind of
+ * error. It is needed for errors that pass through gRPC, which keeps only their text.
+ */
 export const kindMarker = (kind: ProblemKind): string => `[${kind}]`;
 
-/** The problem of a member that did not respond in time. */
+/** Creates the error for a call that a member did not answer in time. */
 export function timedOut(callTimeoutMs: number, { needsQuorum = false } = {}): EndpointProblem {
   const row = needsQuorum ? NOT_COMMITTED : TIMED_OUT;
   return fromRow(row, `timed out after ${Math.round(callTimeoutMs)} ms`, callTimeoutMs);
 }
 
-/** Creates a problem of a known kind, with the standard message and remedy. */
+/** Creates an {@link EndpointProblem} with the standard message and advice for `kind`. */
 export function endpointProblem(kind: ProblemKind, detail: string): EndpointProblem {
   return fromRow(
     rows.find((row) => row.kind === kind)!,

@@ -22,7 +22,7 @@ export interface ClusterClientOptions {
   readonly callTimeoutMs: number;
 }
 
-/** Time without a response after which the next member gets the request, too. */
+/** How long to wait for a member's response before sending the same request to the next member in parallel. */
 const HEDGE_AFTER_MS = 300;
 
 export interface HedgeOptions {
@@ -65,7 +65,7 @@ export class ClusterClient {
     }
   }
 
-  /** Returns the members in the order to try: first those that are not failing, then the others by oldest failure. */
+  /** Returns the members in the order in which to try them: working ones first, the most recently failed one last. */
   ranked(): readonly MemberClient[] {
     return this.shuffled.toSorted((a, b) =>
       a.failingSince === b.failingSince ? 0 : a.failingSince - b.failingSince,
@@ -73,10 +73,11 @@ export class ClusterClient {
   }
 
   /**
-   * Sends a request to one member, and then to the next if it is slow or fails, and returns the first response. The
-   * request must be safe to repeat, because a member that did not respond may still apply it.
+   * Sends a request to one member, and to the next whenever a member is slow or fails. Returns the first successful
+   * response. The request must be safe to repeat, because a member that did not respond may still apply it.
    *
-   * @throws EndpointProblem when all members fail; the signal's reason
+   * @throws EndpointProblem if all members fail, or at once if the request itself is refused (e.g. permission denied)
+   * @throws the signal's reason if it is aborted
    */
   async hedged<T>(
     ask: (member: MemberClient) => Promise<T>,
@@ -143,7 +144,7 @@ export class ClusterClient {
   }
 }
 
-/** Problems of the request, which other members would report as well. */
+/** Kinds of errors that every member would return for the same request, so that trying another member is pointless. */
 const aboutRequest: readonly ProblemKind[] = [
   "user-required",
   "wrong-password",
@@ -163,12 +164,12 @@ interface Failure {
   readonly problem: EndpointProblem;
 }
 
-/** Problems of the whole cluster, reported by a member. */
+/** Kinds of errors that concern the whole cluster, not only the member that returned them. */
 const aboutCluster: readonly ProblemKind[] = ["no-quorum", "no-leader"];
 
 /**
- * Problems that say little about the cluster, the least informative first. If an endpoint was not reached, the cluster
- * may still be healthy.
+ * Kinds of errors that say little about the cluster's health, the least informative first. Used to choose which error
+ * to report when a request fails on all members.
  */
 const LESS_INFORMATIVE: readonly ProblemKind[] = [
   "learner",
@@ -187,9 +188,10 @@ function weight({ kind }: EndpointProblem): number {
 }
 
 /**
- * The most informative problem, with the endpoint in its message.
+ * Picks the error to report when a request has failed on all members: the one that says most about the cluster. Its
+ * message is prefixed with the endpoint.
  *
- * @param failures at least one
+ * @param failures must not be empty
  */
 function mostInformative(failures: readonly Failure[]): EndpointProblem {
   const { endpoint, problem } = failures.reduce((most, failure) =>

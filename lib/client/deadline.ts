@@ -25,8 +25,8 @@ export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal |
 }
 
 /**
- * Returns a signal that is aborted with `signal`, or after `ms`. Inside `AbortSignal.any`, Node 20 would collect an
- * `AbortSignal.timeout` as garbage, and it would never fire.
+ * Returns a signal that aborts when `signal` does, or after `ms`. This avoids `AbortSignal.timeout`, which Node 20 can
+ * garbage-collect inside `AbortSignal.any` before it fires.
  */
 export function withTimeout(signal: AbortSignal, ms: number): AbortSignal {
   const timeout = new AbortController();

@@ -1,12 +1,12 @@
 import { UsageError } from "../common/errors";
 
-/** One endpoint of a member. */
+/** A member's parsed client URL, with the address to connect to and the host name to verify. */
 export interface Endpoint {
-  /** Name of the member if it is known, else the endpoint. */
+  /** Name to show in messages: the member's name if it is known, else the URL. */
   readonly label: string;
   /** The normalized URL: scheme, host and port, no trailing slash. */
   readonly url: string;
-  /** The address to connect to, which differs from the endpoint's with a tunnel. */
+  /** Host and port to connect to: those of `url`, or the local end of a tunnel. */
   readonly address: Address;
   /** Host that the certificate must be valid for: the endpoint's host, even with a tunnel. */
   readonly serverName: string;
@@ -19,9 +19,10 @@ export interface Address {
 }
 
 /**
- * Normalizes endpoints for the gRPC client, which for example fails with a slash at the end.
+ * Parses and normalizes the client URLs in either `endpoints` or `expectation.members`. The gRPC client needs the
+ * normalized form: for example, it fails on a trailing slash. Duplicates in `endpoints` are dropped.
  *
- * @throws UsageError with all invalid or duplicate endpoints
+ * @throws UsageError that lists all invalid URLs, and those that two members share
  */
 export function parseEndpoints(cluster: {
   readonly endpoints?: readonly string[] | undefined;

@@ -6,14 +6,14 @@ import { lazyRequire } from "../common/lazy-require";
 import { kindMarker } from "./classify";
 import { withDeadline } from "./deadline";
 
-/** A private part of etcd3: the connections to one member, one for each of its services. */
+/** The etcd3 library's private object that holds the connections to one member, one for each gRPC service. */
 interface Host {
   channelCredentials: Credentials;
   resetAllServices?: () => void;
   close: () => void;
 }
 
-/** gRPC's `ChannelCredentials`, with some private methods. Older releases have no connectors. */
+/** gRPC's `ChannelCredentials`, with some private methods. Older grpc-js releases lack `_createSecureConnector`. */
 interface Credentials {
   readonly constructor: {
     createFromSecureContext: (context: SecureContext, options: VerifyOptions) => Credentials;
@@ -32,14 +32,14 @@ interface Connector {
   readonly connectionOptions?: { servername?: string };
 }
 
-/** The connections of a client, which are private in etcd3. */
+/** Returns the entries of an etcd3 client's private connection pool, one for each endpoint. */
 function hostsOf(etcd: Etcd3): readonly Host[] {
   return (etcd as unknown as { pool: { hosts: readonly Host[] } }).pool.hosts;
 }
 
 /**
- * Connects with TLS. By default, etcd3 creates a context for each client. Without `ca`, that context trusts different
- * CAs from Node.
+ * Makes an etcd3 client connect with the given TLS context. Otherwise, etcd3 would create its own context for each
+ * client, whose default CAs differ from Node's.
  */
 export function useTls(etcd: Etcd3, context: SecureContext): void {
   for (const host of hostsOf(etcd)) {
@@ -53,9 +53,9 @@ export function useTls(etcd: Etcd3, context: SecureContext): void {
 }
 
 /**
- * Keeps connections open after errors. By default, etcd3 closes all connections to a member after anything that might
- * be a network error, even a canceled watch (`markFailed` in its connection-pool.ts). New calls then fail with
- * `Channel closed before call started`. gRPC reconnects if needed.
+ * Patches an etcd3 client to keep its connections open after errors, and leave reconnecting to gRPC. By default, etcd3
+ * closes all connections to a member after anything that might be a network error, even a canceled watch (`markFailed`
+ * in its connection-pool.ts). New calls then fail with `Channel closed before call started`.
  */
 export function keepConnections(etcd: Etcd3): Etcd3 {
   for (const host of hostsOf(etcd)) {
@@ -71,9 +71,9 @@ export function keepConnections(etcd: Etcd3): Etcd3 {
 }
 
 /**
- * Ends TLS handshakes after the call timeout, and when the client is closed. gRPC does neither
- * (`Http2SubchannelConnector` in its transport.ts), so each attempt to reach a frozen member would leave an open
- * socket, which keeps the process running.
+ * Patches an etcd3 client to abort pending TLS handshakes after `handshakeMs`, and when the client is closed. gRPC does
+ * neither (`Http2SubchannelConnector` in its transport.ts), so each attempt to reach a frozen member would leave an
+ * open socket, which keeps the process running.
  */
 export function limitHandshakes(etcd: Etcd3, handshakeMs: () => number): Etcd3 {
   for (const host of hostsOf(etcd)) {
@@ -145,8 +145,8 @@ interface MaintenanceCalls {
 }
 
 /**
- * Opens the stream of a snapshot. etcd3's own `snapshot` passes its arguments in the wrong order, so the user's token
- * is not sent.
+ * Opens a stream that downloads a snapshot. This replaces the etcd3 library's `snapshot`, which passes its arguments in
+ * the wrong order, and so does not send the auth token.
  */
 export function openSnapshot(etcd: Etcd3, options: { deadline: number }) {
   const { pool } = etcd as unknown as { pool: ICallable<unknown> };
@@ -167,8 +167,8 @@ interface InterceptorOptions {
 }
 
 /**
- * Requests a member's status, including fields that etcd 3.6 has added. etcd3 has the messages of 3.5, and drops
- * unknown fields. See `StatusResponse` in etcd's rpc.proto.
+ * Requests a member's status, including the storage version and downgrade target that etcd 3.6 has added. The etcd3
+ * library would drop them, because its protobuf definitions are from 3.5. See `StatusResponse` in etcd's rpc.proto.
  */
 export function requestStatus(etcd: Etcd3, options: { deadline: number }): Promise<Status> {
   const addFields = (call: InterceptorOptions, next: (call: InterceptorOptions) => unknown): unknown => {
@@ -187,8 +187,8 @@ export function requestStatus(etcd: Etcd3, options: { deadline: number }): Promi
 }
 
 /**
- * Returns the bytes of a protobuf field with a string or a nested message:
- * https://protobuf.dev/programming-guides/encoding/
+ * Returns the bytes of field `number` in an encoded protobuf message, or undefined if it is absent. The field must be a
+ * string or a nested message: https://protobuf.dev/programming-guides/encoding/
  */
 function fieldOf(message: Buffer = Buffer.alloc(0), number: number): Buffer | undefined {
   const { Reader } = lazyRequire("protobufjs/minimal") as typeof import("protobufjs/minimal");

@@ -38,7 +38,7 @@ export function prefixRange(prefix: string | Buffer): KeyRange & { readonly rang
   return { key: start.length === 0 ? Buffer.of(0) : start, range_end: endOfPrefix(start) };
 }
 
-/** The first key after all keys with this prefix: the last byte below 0xff is incremented, and the rest is removed. */
+/** Returns the `range_end` for a prefix: its last byte below 0xff is incremented, and the bytes after that are cut. */
 function endOfPrefix(prefix: Buffer): Buffer {
   for (let last = prefix.length - 1; last >= 0; last -= 1) {
     const byte = prefix[last]!;

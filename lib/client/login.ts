@@ -2,13 +2,13 @@ import type { Etcd3 } from "etcd3";
 import { classify, endpointProblem } from "./classify";
 import type { EndpointProblem } from "./problem";
 
-/** A user of etcd's authentication. */
+/** Name and password of an etcd user. */
 export interface UserCredentials {
   readonly name: string;
   readonly password: string;
 }
 
-/** A private part of etcd3, which provides the metadata of every call. */
+/** The etcd3 library's private object that supplies the gRPC metadata of every call, including the auth token. */
 interface Authenticator {
   getMetadata(): Promise<{ set(key: string, value: string): void }>;
   invalidateMetadata(): void;
@@ -18,16 +18,16 @@ interface Authenticator {
 type Token = Promise<string | undefined>;
 
 /**
- * Logs in to one member, and keeps the token. It replaces etcd3's login, which uses `http_proxy` instead of tunnels,
- * fails if authentication is not enabled, and retries forever if a token is rejected.
+ * Logs in to one member with a password, and caches the auth token. This replaces the etcd3 library's login, which uses
+ * `http_proxy` instead of tunnels, fails if authentication is not enabled, and retries forever if a token is rejected.
  */
 export class Login {
   private token: Token | undefined;
 
-  /** Adds the token to every call of `etcd`. */
+  /** Patches the client `etcd` to send an auth token for `user` with every call. The first call logs in. */
   constructor(
     etcd: Etcd3,
-    /** A client for the same member without a user. */
+    /** A second client for the same member that sends no auth token, e.g. for the login request itself. */
     readonly anonymous: Etcd3,
     private readonly user: UserCredentials,
     private readonly callTimeoutMs: () => number,
@@ -47,13 +47,14 @@ export class Login {
     };
   }
 
-  /** The token of calls that are sent now. */
+  /** The cached auth token that new calls use; undefined if the next call has to log in first. */
   get current(): Token | undefined {
     return this.token;
   }
 
   /**
-   * Discards the token if a new one may help, unless another call has already done so.
+   * Discards the cached auth token after a call has failed because of an invalid or missing token, so that the next
+   * call logs in again. If the cached token has changed since the call began, it is kept.
    *
    * @param used the value of `current` before the failed call
    * @returns whether to retry the call

@@ -11,7 +11,7 @@ import { RawWatch, type WatchListener } from "./watch";
 export interface MemberClientOptions {
   readonly tls?: TlsOptions | undefined;
   readonly user?: UserCredentials | undefined;
-  /** Timeout for a call that begins now. */
+  /** Returns the timeout for the next call. It is a function so that the timeout can change between calls. */
   readonly callTimeoutMs: () => number;
   /** Whether the connection is tuned for snapshots; see {@link MemberClient.forSnapshots}. @default false */
   readonly isForSnapshots?: boolean | undefined;
@@ -21,21 +21,21 @@ export interface CallOptions {
   /** Timeout of this call; `Infinity` for no limit. @default - the client's timeout */
   readonly callTimeoutMs?: number;
   /**
-   * Whether the call needs a quorum.
+   * Whether the call needs a quorum. If so, a timeout is reported as `no-quorum` instead of `timed-out`.
    * @default true
    */
   readonly needsQuorum?: boolean;
   /**
-   * Whether to send the call without the user.
+   * Whether to send the call without logging in, even if the client has a user name and password.
    * @default false
    */
   readonly isAnonymous?: boolean;
 }
 
-/** Sends a request with the given client and options. */
+/** A callback that sends one request to a member with the given etcd3 client and gRPC deadline. */
 export type MemberRequest<T> = (etcd: Etcd3, options: { deadline: number }) => Promise<T>;
 
-/** A client of etcd3. It is closed when it is abandoned and no call uses it. */
+/** A reference-counted etcd3 client. It is closed once `isAbandoned` is set and no call or watch uses it. */
 interface Connection {
   readonly etcd: Etcd3;
   readonly login: Login | undefined;
@@ -62,13 +62,15 @@ export class MemberClient {
     private readonly options: MemberClientOptions,
   ) {}
 
-  /** Time of the last failure by `performance.now()`; -Infinity if the last call succeeded. */
+  /**
+   * When this member last failed, as a `performance.now()` time; -Infinity if never, or if a call has succeeded since.
+   */
   get failingSince(): number {
     return this.failedAt > this.succeededAt ? this.failedAt : -Infinity;
   }
 
   /**
-   * Creates the client without connecting.
+   * Creates the underlying etcd3 client without connecting, so that invalid certificates are found before any call.
    *
    * @throws UsageError if the certificates given cannot be used
    */
@@ -99,8 +101,8 @@ export class MemberClient {
   }
 
   /**
-   * Renews a lease on a new stream, and returns its TTL in seconds. On an open stream, a frozen member or an expired
-   * token would not be noticed.
+   * Renews a lease once, and returns its TTL in seconds. Each renewal opens its own gRPC stream, because a long-lived
+   * stream would not reveal a frozen member or an expired auth token.
    *
    * @throws EndpointProblem
    */
@@ -109,7 +111,7 @@ export class MemberClient {
   }
 
   /**
-   * Opens a stream for watches, without waiting for the member: its first response is the reply to `create`.
+   * Opens a watch stream to this member, without waiting for a response. Call `create` on the result to start a watch.
    *
    * @param options.requiresLeader whether the stream ends when the member loses its leader
    */
@@ -131,8 +133,8 @@ export class MemberClient {
   }
 
   /**
-   * Returns a new client for this member, which is fast over long distances but does not notice a dead connection. The
-   * caller must limit the time without data, and close the client.
+   * Returns a new client for this member that is tuned for downloading snapshots over high-latency links. It sends no
+   * keepalive pings, so the caller must time out a stalled download. The caller must also close the client.
    */
   forSnapshots(): MemberClient {
     return new MemberClient(this.endpoint, { ...this.options, isForSnapshots: true });
@@ -193,8 +195,8 @@ export class MemberClient {
 }
 
 /**
- * Returns the revision of the cluster by reading a single key. This is the cheapest request that needs a quorum, so
- * members that are frozen or partitioned do not respond.
+ * Returns the cluster's current revision, from a linearizable read of `key`. This is the cheapest request that needs a
+ * quorum, so it also shows that the member is neither frozen nor partitioned.
  *
  * @throws EndpointProblem
  */
@@ -207,7 +209,7 @@ export async function readRevision(member: MemberClient, key: Buffer): Promise<b
 const isFromMember = ({ kind, detail }: EndpointProblem): boolean =>
   kind === "invalid-token" || /etcdserver: |auth: |lease/.test(detail);
 
-/** Whether the member rejected the request because of its own state. */
+/** Whether the error means that the member cannot serve requests: no leader, no quorum, a learner, or corrupt data. */
 const isUnhealthy = ({ kind }: EndpointProblem): boolean =>
   kind === "no-leader" || kind === "no-quorum" || kind === "learner" || kind === "corrupt";
 
@@ -216,7 +218,7 @@ function closeAll({ etcd, login }: Connection): void {
   login?.anonymous.close();
 }
 
-/** Sends a call, and repeats it with a new token if the member rejected the token. */
+/** Runs the request `ask`, and retries it once if the member rejects the auth token. Throws an `EndpointProblem`. */
 async function attempt<T>(ask: () => Promise<T>, call: FailedCall, login: Login | undefined): Promise<T> {
   const token = login?.current;
   try {

@@ -64,8 +64,8 @@ export interface MemberFacts {
 const hex = (id: string): string => BigInt(id).toString(16);
 
 /**
- * Whether the member is older than 3.4, so that its status has no applied index, size in use, errors or alarms. gRPC
- * returns missing numbers as 0.
+ * Whether the member is older than etcd 3.4, and so reports no applied index, size in use, errors or alarms. The
+ * version is checked because gRPC decodes a missing number as 0.
  */
 export const hasShortStatus = ({ version }: Pick<MemberStatus, "version">): boolean =>
   /^3\.[0-3]\./.test(version);
@@ -104,7 +104,7 @@ export async function getStatus(member: MemberClient): Promise<MemberStatus> {
 }
 
 /**
- * The member's own member list, which it also returns without a quorum.
+ * Returns the member list as this member knows it. The request works even without a quorum.
  *
  * @throws EndpointProblem
  */
@@ -122,7 +122,7 @@ export async function listMembers(member: MemberClient): Promise<ListedMember[]>
 }
 
 /**
- * The alarms of all members. Unlike the status, this needs a quorum.
+ * Returns the active alarms of all members. Unlike a status request, this needs a quorum.
  *
  * @throws EndpointProblem
  */
@@ -132,9 +132,10 @@ export async function listAlarms(member: MemberClient): Promise<Alarm[]> {
 }
 
 /**
- * Resolves when the member has stored and applied a new entry of its log. The list of alarms goes through Raft, but
- * writes no key, needs no role, and works during alarms. It is requested twice, because a member can apply an entry
- * while it still stores it (`raftNode.start` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/raft.go).
+ * Checks that the member can persist and apply a new Raft entry, without writing a key. It does so by listing the
+ * alarms, which goes through Raft, needs no role, and works while an alarm is active. The request is sent twice,
+ * because a member can apply the first entry before it has persisted it (`raftNode.start` in
+ * https://github.com/etcd-io/etcd/blob/main/server/etcdserver/raft.go).
  *
  * @throws EndpointProblem
  */
@@ -144,8 +145,8 @@ export async function passThroughRaft(member: MemberClient): Promise<void> {
 }
 
 /**
- * Sends a request without the user if possible, because a login needs a quorum. Only 3.4.42, 3.5.28, 3.6.0 and later
- * require a user: https://etcd.io/blog/2026/mar20-patch-release/
+ * Sends a request without logging in, because a login needs a quorum, and retries with a login if etcd requires a user.
+ * Only etcd 3.4.42, 3.5.28, 3.6.0 and later do: https://etcd.io/blog/2026/mar20-patch-release/
  */
 async function callWithoutUser<T>(ask: (options: CallOptions) => Promise<T>): Promise<T> {
   const answer = await settle(ask({ needsQuorum: false, isAnonymous: true }));

@@ -7,7 +7,7 @@ import { secureContextOf, type TlsOptions } from "./tls";
 
 interface Etcd3Options {
   readonly tls?: TlsOptions | undefined;
-  /** Timeout for a call that begins now. It does not apply to streams. */
+  /** Returns the timeout for the next call or TLS handshake. It does not apply to streams. */
   readonly leftMs: () => number;
   readonly isForSnapshots?: boolean | undefined;
 }
@@ -29,7 +29,7 @@ const CALL_OPTIONS = {
 const SNAPSHOT_OPTIONS = { "grpc-node.flow_control_window": 16 * 2 ** 20 };
 
 /**
- * Creates a client for one endpoint. Each call is one attempt with one deadline. The first call connects.
+ * Creates an etcd3 client for one endpoint, with retries turned off. It connects on the first call.
  *
  * @throws UsageError for an invalid certificate or key
  */

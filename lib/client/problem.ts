@@ -56,8 +56,8 @@ export type ProblemKind =
 const outOfReach: readonly ProblemKind[] = ["unreachable", "no-route", "unknown-host", "not-etcd"];
 
 /**
- * Whether the problem means that the request did not reach the member. In a private network, this does not mean that
- * the cluster is unhealthy.
+ * Whether this kind of error means that the member cannot be reached from this machine, e.g. for lack of a route. The
+ * cluster may still be healthy, for example in a private network.
  */
 export function isOutOfReach(kind: ProblemKind | undefined): boolean {
   return kind !== undefined && outOfReach.includes(kind);
@@ -70,12 +70,14 @@ const aboutUser: readonly ProblemKind[] = [
   "invalid-token",
 ];
 
-/** Whether the member responds, but rejects the user. */
+/** Whether this kind of error is an authentication or authorization failure. */
 export function isAboutUser(kind: ProblemKind | undefined): boolean {
   return kind !== undefined && aboutUser.includes(kind);
 }
 
-/** A failed request. The kind is for programs, the message and the remedy are for people. */
+/**
+ * The error of a failed request to a member. Code can branch on `kind`; `message` and `remedy` are shown to the user.
+ */
 export class EndpointProblem extends CdktfEtcdError {
   readonly code = "ERR_ENDPOINT";
   readonly kind: ProblemKind;
@@ -94,7 +96,7 @@ export class EndpointProblem extends CdktfEtcdError {
   }
 }
 
-/** Returns a more precise problem for the same failure, with the original as its cause. */
+/** Wraps `problem` in a new error with the given kind, message and remedy. The original becomes its `cause`. */
 export function restate(
   problem: EndpointProblem,
   kind: ProblemKind,
@@ -104,11 +106,13 @@ export function restate(
   return new EndpointProblem(kind, message, { remedy, detail: problem.detail, cause: problem });
 }
 
-/** A result or a problem. */
+/** The outcome of a request to a member: either its value, or the error with which it failed. */
 export type Answer<T> =
   { readonly ok: true; readonly value: T } | { readonly ok: false; readonly problem: EndpointProblem };
 
-/** Turns a rejection with an {@link EndpointProblem} into an answer. Other errors are bugs and are thrown. */
+/**
+ * Awaits a request, and returns its value or its {@link EndpointProblem} as an {@link Answer}. Rethrows other errors.
+ */
 export async function settle<T>(promise: Promise<T>): Promise<Answer<T>> {
   try {
     return { ok: true, value: await promise };

@@ -24,7 +24,7 @@ export interface TlsOptions {
   readonly caFile?: string | undefined;
   /** Path of `cert`, for messages. @default - messages do not name the file */
   readonly certFile?: string | undefined;
-  /** Path of `key`, for other programs. @default - unknown */
+  /** Path of `key`, to pass to external programs such as etcdctl. @default - unknown */
   readonly keyFile?: string | undefined;
 }
 
@@ -33,7 +33,7 @@ export function commonNameOf(tls: TlsOptions | undefined): string | undefined {
   return /^CN=(.*)$/m.exec(certificatesIn(tls?.cert)[0]?.subject ?? "")?.[1];
 }
 
-/** The CAs that connections with these options trust. */
+/** Returns the CAs to trust (`ca`, or else this machine's default CAs), with a description for error messages. */
 export function trustOf({ ca, caFile }: Pick<TlsOptions, "ca" | "caFile"> = {}): Trust {
   if (ca === undefined) {
     const authorities = defaultAuthorities().flatMap((encoded) => certificateOf(encoded) ?? []);
@@ -48,7 +48,7 @@ const contexts = new WeakMap<TlsOptions, SecureContext>();
 const NO_OPTIONS: TlsOptions = {};
 
 /**
- * Returns the context for all connections with these options, so that all of them trust the same CAs.
+ * Returns the TLS context for these options. It is cached, so that all connections with them trust the same CAs.
  *
  * @throws UsageError if the certificates or the key cannot be used
  */
@@ -97,7 +97,7 @@ function createContext({ ca, cert, key }: TlsOptions): SecureContext {
   }
 }
 
-/** The trust settings that `openssl x509 -addtrust serverAuth` adds. */
+/** DER bytes that mark a CA certificate as trusted for TLS servers, as `openssl x509 -addtrust serverAuth` appends. */
 const TRUSTED_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex");
 
 /**

@@ -5,14 +5,16 @@ import type { EndpointProblem } from "./problem";
 
 export interface WatchEvent {
   readonly type: "put" | "delete";
-  /** The key and its value. A deletion has only the key, and its own revision as `modRevision`. */
+  /**
+   * The changed key and its value. For a delete event, only `key` and `modRevision` (of the deletion) are meaningful.
+   */
   readonly kv: KeyValue;
 }
 
 export interface WatchReply {
   /** ID of the watch; -1 for the reply to a progress request. */
   readonly watchId: number;
-  /** The member's revision when it sent this. */
+  /** The member's revision when it sent this reply. */
   readonly revision: bigint;
   readonly isCreated: boolean;
   /** Why the watch was canceled; `undefined` while it continues. */
@@ -28,15 +30,15 @@ export interface WatchListener {
 }
 
 export interface WatchRequest extends KeyRange {
-  /** An ID above 0, which the replies contain. */
+  /** ID for the new watch, chosen by the caller and greater than 0. The watch's replies carry this ID. */
   readonly watchId: number;
-  /** First revision to report. @default - the next one */
+  /** First revision to report. @default - the revision after the current one */
   readonly startRevision?: bigint;
 }
 
 type Duplex = IDuplexStream<IWatchRequest, IWatchResponse>;
 
-/** A stream to one member, for any number of watches. */
+/** A gRPC watch stream to one member, which can carry any number of watches. It does not reconnect. */
 export class RawWatch {
   private isEnded = false;
 
@@ -54,7 +56,7 @@ export class RawWatch {
   }
 
   /**
-   * Opens a stream, without waiting for the member.
+   * Opens a gRPC watch stream, without waiting for the member to respond.
    *
    * This replaces etcd3's watcher, which reconnects forever, never settles if a member is frozen
    * (https://github.com/microsoft/etcd3/issues/130), and does not report why a watch was canceled.
@@ -83,8 +85,8 @@ export class RawWatch {
   }
 
   /**
-   * Requests a reply with -1 as the watch ID, to check that the stream is alive. In older releases, earlier events may
-   * follow after this reply (https://github.com/etcd-io/etcd/issues/15220).
+   * Sends a progress request to check that the stream is alive. The reply has the watch ID -1. In older etcd releases,
+   * it can overtake events of earlier revisions (https://github.com/etcd-io/etcd/issues/15220).
    */
   requestProgress(): void {
     this.write({ progress_request: {} });

@@ -12,15 +12,15 @@ export const CDKTF_TOKEN = /^\$\{TfToken\[[^\]]+\]\}$/;
 /** Removes CDKTF tokens from a text, leaving the part that is known before the deploy. */
 export const withoutTokens = (text: string): string => text.replaceAll(/\$\{TfToken\[[^\]]+\]\}/g, "");
 
-/** Schema for an IPv4 range. In TypeScript, it can contain references, e.g. to an address that is followed by `/32`. */
+/** Schema for an IPv4 CIDR range. A value with a CDKTF token, e.g. `${eip.publicIp}/32`, is accepted unchecked. */
 export const clientCidr = textAcceptedBy(
   (value) => (withoutTokens(value) === value ? parseCidr(value) : { ok: true, value }),
   "an IPv4 range like 10.40.0.0/24",
 );
 
 /**
- * Returns the schema for the ID of an AWS resource. In TypeScript, it can also be a reference, whose value is only
- * known during the deploy. This works because user data, which must be known earlier, does not contain these IDs.
+ * Returns the schema for an AWS resource ID that starts with `prefix`, e.g. `vpc`. A CDKTF token is accepted too,
+ * because these IDs are not needed to render the instances' user data during synthesis.
  */
 export function awsId(prefix: string, what: string) {
   return textOrReference(
@@ -34,7 +34,10 @@ export function textOrReference({ source }: RegExp, allowed: string, remedy?: st
   return text(new RegExp(`${source}|${CDKTF_TOKEN.source}`), allowed, remedy).meta({ pattern: source });
 }
 
-/** Schema for a KMS key's ARN. An alias would make Terraform replace resources, because EBS and S3 return the ARN. */
+/**
+ * Schema for a KMS key's ARN. Aliases are rejected: EBS and S3 report the key's ARN, so Terraform would see a
+ * difference and replace resources.
+ */
 export const kmsKeyArn = textOrReference(
   /^arn:aws[a-z-]*:kms:[a-z0-9-]+:\d{12}:key\/[A-Za-z0-9-]+$/,
   "the ARN of a KMS key",
@@ -65,19 +68,19 @@ export const iamPath = text(
   'use e.g. "/platform/"',
 );
 
-/** The name of a new bucket. Dots are not accepted, because they break TLS at `https://<bucket>.s3…`. */
+/** Schema for the name of a new S3 bucket. Dots are rejected, because they break TLS at `https://<bucket>.s3…`. */
 export const newBucketName = text(
   /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/,
   "a bucket name of 3 to 63 lowercase letters, digits and hyphens, starting and ending with a letter or digit",
 );
 
-/** The name of an existing bucket. */
+/** Schema for the name of an existing S3 bucket, which may contain dots. */
 export const existingBucketName = text(
   /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/,
   "a bucket name of 3 to 63 lowercase letters, digits, hyphens and dots",
 );
 
-/** The key of Terraform's state, as the S3 backend accepts it. */
+/** Schema for the object key of Terraform's state, as the S3 backend accepts it. */
 export const stateKey = text(
   /^(?!\/)(?!.*\/\/)(?!.*\/$)[A-Za-z0-9!_.*'()/-]{1,900}$/,
   "a key of letters, digits and !_.*'()-, without leading, trailing or double slashes",
@@ -88,7 +91,7 @@ export const stateKey = text(
 export const ALLOWED_IN_TAGS = /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u;
 export const TAG_CHARACTERS_TEXT = "letters, digits, spaces and _ . : / = + - @";
 
-/** Tags that this package sets. IAM ignores the case of keys. */
+/** Matches the tag keys that cdktf-etcd sets itself, and that users cannot set. It ignores case, as IAM does. */
 const RESERVED_TAG = /^(Name|etcd-(cluster|member|cas|replaces))$/i;
 
 const tagKey = text(ALLOWED_IN_TAGS, `a key of ${TAG_CHARACTERS_TEXT}`).refine(

@@ -9,8 +9,10 @@ import { tarballName, tarballUrl } from "./etcd-release";
 export const ACCOUNT_ID_LENGTH = 12;
 
 /**
- * Returns the bucket name from the definition, or a default with the account ID, because bucket names are global.
- * Machines ask AWS for the account ID, so user data does not depend on it.
+ * Returns the name of the cluster's S3 bucket: the one in the definition, or `etcd-<name>-<account>-<region>`. The
+ * default has the account ID because bucket names are global.
+ *
+ * @param accountId the AWS account ID, or a placeholder that instances fill in, so that user data does not depend on it
  */
 export function bucketName({ name, aws }: Pick<AwsCluster, "name" | "aws">, accountId: string): string {
   return aws.bucket.name ?? defaultBucketName(name, accountId, aws.region);
@@ -20,48 +22,51 @@ export function defaultBucketName(clusterName: string, accountId: string, region
   return `etcd-${clusterName}-${accountId}-${region}`;
 }
 
-/** Key prefix of etcd's release tarballs. */
+/** S3 key prefix of etcd's release tarballs in the cluster's bucket. */
 export const RELEASE_PREFIX = "etcd/";
 
 /**
- * Key of the release tarball. It contains part of the checksum, so that a different build does not overwrite the
- * tarball that members use.
+ * Returns the S3 key of the etcd release tarball. The key contains part of the checksum, so that a different build of
+ * the same release does not overwrite the tarball that members use.
  */
 export function tarballKey({ etcd, aws }: Pick<AwsCluster, "etcd" | "aws">): string {
   const build = etcd.sha256[aws.architecture]?.slice(0, 12).toLowerCase();
   return `${RELEASE_PREFIX}${build}/${tarballName(etcd.release, aws.architecture)}`;
 }
 
-/** Key prefix of the scripts and units that all instances download. */
+/** S3 key prefix of the scripts and systemd units that all instances download. */
 export const PROGRAM_PREFIX = "programs/";
 
-/** Folders with private keys. */
+/** S3 key prefixes under which the TLS private keys of members and of client applications are stored. */
 export const KEY_FOLDERS = { members: "members/", clients: "clients/" } as const;
 
-/** Returns the key prefix of the objects that only this member can read. */
+/** Returns the S3 key prefix of a member's private objects, such as its TLS keys. Other members cannot read them. */
 export function memberPrefix({ name }: Pick<Member, "name">): string {
   return `${KEY_FOLDERS.members}${name}/`;
 }
 
-/** Returns the key of the object that contains the ID of the member's data volume. */
+/** Returns the key of the S3 object that contains the ID of the member's EBS data volume. */
 export function dataVolumeKey(member: Pick<Member, "name">): string {
   return `${memberPrefix(member)}data-volume`;
 }
 
-/** Returns the key prefix of an application's certificate and private key, which only that application can read. */
+/** Returns the S3 key prefix of a client application's certificate and private key. */
 export function clientPrefix(name: string): string {
   return `${KEY_FOLDERS.clients}${name}/`;
 }
 
-/** Key prefix of the members' status objects. Every member can list them, to find out whether the cluster exists. */
+/**
+ * S3 key prefix under which members record their status, e.g. that they have joined. Every member can list these
+ * objects, to find out whether the cluster already exists.
+ */
 export const STATUS_PREFIX = "status/";
 
-/** Returns the key prefix of the status objects that the member writes. */
+/** Returns the S3 key prefix under which this member records its status, e.g. that it has joined the cluster. */
 export function statusPrefix({ name }: Pick<Member, "name">): string {
   return `${STATUS_PREFIX}${name}/`;
 }
 
-/** Returns the key of the object that records that the member has joined the cluster with this cluster token. */
+/** Returns the key of the S3 object that marks the member as having joined. The key includes the cluster token. */
 export function joinedKey(
   { etcd }: { readonly etcd: Pick<EtcdConfig, "initialClusterToken"> },
   member: Pick<Member, "name">,
@@ -73,23 +78,29 @@ export function joinedKey(
 export const KEPT_BACKUPS = { hourly: 24, days: 30 } as const;
 
 /**
- * Maximum number of keys at which an hourly backup is inspected with `etcdutl snapshot status`, which needs up to 400
- * bytes of memory per key. A larger backup is only checked by its checksum, and is named after the revision at which it
- * began.
+ * Largest number of keys for which an hourly backup is inspected with `etcdutl snapshot status`, which needs up to 400
+ * bytes of memory per key. For a larger backup, only the checksum is verified, and the revision in the backup's name is
+ * read just before the snapshot.
  */
 export const MAX_INSPECTED_KEYS = 200_000;
 
 export const BACKUP_KEYS = {
   all: "backups/",
-  /** One object, whose versions are the backups. Only replaced versions expire, so the latest backup never does. */
+  /**
+   * S3 key of the hourly backups, which are versions of a single object. Only noncurrent versions expire, so the latest
+   * backup is always kept.
+   */
   hourly: "backups/hourly.db.gz",
-  /** A copy of the first backup of each day. */
+  /** S3 key prefix of the daily backups. Each is a copy of the day's first hourly backup. */
   daily: "backups/daily/",
-  /** Backups of `backup take` and `restore`, which do not expire. */
+  /** S3 key prefix of the backups that the commands `backup take` and `restore` create. They do not expire. */
   manual: "backups/manual/",
 } as const;
 
-/** Objects that `cdktf-etcd restore` writes. Members can read only the request and the backup. */
+/**
+ * Keys of the S3 objects with which `cdktf-etcd restore` coordinates a restore on AWS. Members can read only `request`
+ * and `backup`.
+ */
 export const RESTORE_KEYS = {
   all: "restore/",
   lock: "restore/lock.json",
@@ -98,26 +109,30 @@ export const RESTORE_KEYS = {
   backup: "restore/backup.db.gz",
 } as const;
 
-/** How often machines check for the first request of a restore. */
+/** How often each EC2 instance polls the cluster's S3 bucket to find out whether a restore has started. */
 export const RESTORE_POLL_SECONDS = 30;
 
-/** Returns the keys of the objects that the member writes during a restore. */
+/** Returns the S3 keys to which a member uploads its reply and its database during a restore. `all` is their prefix. */
 export function replyKeys({ name }: Pick<Member, "name">): Record<"all" | "reply" | "database", string> {
   const all = `${RESTORE_KEYS.all}${name}/`;
   return { all, reply: `${all}reply.json`, database: `${all}db.gz` };
 }
 
-/** Environment variable that tells `cdktf-etcd` during a deploy which tarball to download, as JSON. */
+/**
+ * Environment variable in which Terraform passes a {@link TarballRequest} as JSON to the command that downloads etcd.
+ */
 export const TARBALL_VARIABLE = "CDKTF_ETCD_TARBALL";
 
 /** Folder of downloaded release tarballs, relative to the project. */
 export const TARBALL_FOLDER = ".cdktf-etcd/tarballs";
 
-/** A release tarball that the deploy downloads and uploads to the bucket. */
+/** An etcd release tarball that a deploy downloads to this machine, and then uploads to the cluster's S3 bucket. */
 export interface TarballRequest {
   readonly url: string;
   readonly sha256: string;
-  /** Path relative to the project, because it is part of Terraform's state. */
+  /**
+   * Where to save the tarball. The path is relative to the project, so that Terraform's state is valid on any machine.
+   */
   readonly file: string;
 }
 

@@ -3,17 +3,20 @@ import type { Architecture } from "./etcd-release";
 import type { EtcdSettings } from "./settings/table";
 import type { Immutable } from "./value-types";
 
-/** Where the members run: `aws` on EC2 instances, `local` as processes on this machine, `ssh` on existing ones. */
+/** Where members can run: on EC2 (`aws`), as processes on this machine (`local`), or on existing machines (`ssh`). */
 export const TARGETS = ["aws", "local", "ssh"] as const;
 export type Target = (typeof TARGETS)[number];
 
 /** A member of the cluster. */
 export interface Member {
-  /** Position that determines addresses and ports. It starts at 0; existing local members keep theirs. */
+  /**
+   * Zero-based number of the member, from which default addresses and ports are derived. A member of an existing local
+   * cluster keeps its number when the member list changes.
+   */
   readonly index: number;
   /** `ETCD_NAME`, unique in the cluster. */
   readonly name: string;
-  /** Address for other members and clients: IPv4, or over SSH also an IPv6 address or a DNS name. */
+  /** Address at which peers and clients reach the member: IPv4, or for the `ssh` target also IPv6 or a DNS name. */
   readonly address: string;
   /** Address that clients use instead of `address` (SSH only). */
   readonly clientAddress?: string | undefined;
@@ -39,7 +42,7 @@ export interface TlsFiles {
 
 /** TLS settings, with the paths of certificates and keys, but not their content. */
 export interface Tls {
-  /** Folder of the certificates that `cdktf-etcd pki` manages; undefined if the definition has its own files. */
+  /** Folder of the certificates that `cdktf-etcd pki` manages; undefined if the user supplies the certificates. */
   readonly pkiFolder: string | undefined;
   /** More DNS names and IP addresses for the members' server certificates. */
   readonly extraNames?: readonly string[] | undefined;
@@ -47,33 +50,32 @@ export interface Tls {
   readonly lifetimeMs?: number | undefined;
   readonly client: TlsFiles;
   readonly peer: TlsFiles;
-  /** The client certificate of `verify`, on the operator's machine. */
+  /** TLS files on the operator's machine with which commands such as `verify` connect to the cluster. */
   readonly operator: TlsFiles;
 }
 
 /** Release and settings of etcd. */
 export interface EtcdConfig {
-  /** Exact release, e.g. `3.6.14`; undefined for the installed one (local target only). */
+  /** Exact etcd release, e.g. `3.6.14`; undefined to use the etcd binary that is installed (local target only). */
   readonly release: string | undefined;
-  /** Whether {@link release} is this package's default, which an update can raise to a newer patch. */
+  /**
+   * Whether {@link release} is cdktf-etcd's default. If so, updating cdktf-etcd can raise it to a newer patch release.
+   */
   readonly isDefaultRelease: boolean;
   /** sha256 of the release tarball for each architecture. */
   readonly sha256: Readonly<Partial<Record<Architecture, string>>>;
   /** Base URL of tarballs: `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`. */
   readonly downloadBaseUrl: string;
   readonly initialClusterToken: string;
-  /** Hourly backups; undefined if they are turned off. Local members ignore it. */
+  /** Settings of the hourly backups; undefined if they are turned off. Local clusters ignore them. */
   readonly backup:
     | { readonly folder: string; readonly maxDiskPercent: number; readonly copyCommand?: string | undefined }
     | undefined;
-  /** Settings from the definition, without defaults. */
+  /** The etcd settings that the definition sets explicitly. Defaults are not filled in. */
   readonly settings: Readonly<Partial<EtcdSettings>>;
 }
 
-/**
- * etcd's registered ports.
- * https://etcd.io/docs/v3.6/op-guide/configuration/
- */
+/** etcd's standard client port: https://etcd.io/docs/v3.6/op-guide/configuration/ */
 export const CLIENT_PORT = 2379;
 export const PEER_PORT = 2380;
 
@@ -87,16 +89,16 @@ export type EtcdSource = (typeof ETCD_SOURCES)[number];
 
 interface ClusterOf<M extends Member> {
   readonly name: string;
-  /** @internal The value of `--stack` that selects the cluster, if it is in a stack of the user. */
+  /** @internal The value of `--stack` that selects this cluster, if it is defined in the user's own CDKTF stack. */
   readonly stackOption?: string | undefined;
-  /** @internal What synthesis recorded about the cluster, if it was read from a stack's folder. */
+  /** @internal Metadata that `cdktf synth` saved, if the cluster was loaded from the user's own synthesized stack. */
   readonly stack?: OwnStack | undefined;
   readonly members: readonly M[];
-  /** Learners that were added by hand, and that `verify` accepts. */
+  /** Names of learners that were added by hand. `verify` accepts them, although they are not in `members`. */
   readonly learners: readonly string[];
   readonly etcd: EtcdConfig;
   readonly tls: Tls | undefined;
-  /** Whether authentication is enabled. @default - it stays as it is */
+  /** Whether a deploy enables or disables etcd's authentication. @default - the cluster's current setting is kept */
   readonly auth?: boolean | undefined;
   readonly postDeployCheck: boolean;
 }
@@ -115,19 +117,22 @@ export interface AwsCluster extends ClusterOf<AwsMember> {
   readonly aws: Aws;
 }
 
-/** What synthesis records about a cluster in the user's own stack. */
+/** Metadata that `cdktf synth` saves for the CLI about a cluster that is defined in the user's own CDKTF stack. */
 export interface OwnStack {
   /** Name of the cluster's Terraform output. */
   readonly output: string;
-  /** The applications whose certificates the deploy uploads. */
+  /** Names of the client applications whose certificates a deploy uploads to the cluster's S3 bucket. */
   readonly clients: readonly string[];
-  /** Terraform addresses of the cluster's resources, without instance keys. */
+  /** Terraform addresses of the cluster's resources, without `count` or `for_each` indexes. */
   readonly resources: readonly string[];
-  /** Number of missing and unusable certificates. The synthesized configuration depends on them. */
+  /**
+   * Number of certificate problems, such as missing files, when the stack was synthesized. If there are fewer now, the
+   * stack is outdated and must be synthesized again.
+   */
   readonly certificateProblems: number;
 }
 
-/** An existing machine for a member. */
+/** An existing machine to which a member is deployed over SSH. */
 export interface SshMachine extends Pick<Member, "name" | "address" | "clientAddress"> {
   /** Host that `ssh` connects to; undefined to use `address`. */
   readonly sshHost?: string | undefined;
@@ -147,11 +152,11 @@ export interface SshCluster extends ClusterOf<Member & SshMachine> {
   readonly ssh: SshLogin;
   readonly ports: { readonly client: number; readonly peer: number };
   readonly listenOnAllInterfaces: boolean;
-  /** The folder on each machine that holds `data` and `old-data-*`. */
+  /** Folder on each machine that holds etcd's data directory (`data`), and data that was moved aside (`old-data-*`). */
   readonly dataDir: string;
 }
 
-/** A valid definition with all names, addresses and defaults. */
+/** A validated cluster definition, with all member names, addresses and defaults filled in. */
 export type Cluster = LocalCluster | AwsCluster | SshCluster;
 
 export interface AwsSubnet {
@@ -161,10 +166,10 @@ export interface AwsSubnet {
   readonly availabilityZone: string;
 }
 
-/** Keys of `aws` that change their form when they are resolved. */
+/** Keys of the definition's `aws` section that {@link Aws} redeclares with a different type. */
 type ResolvedKeys = "rootVolume" | "network" | "clientAccess" | "dataVolume" | "state";
 
-/** The key `aws` of the definition, with its defaults. */
+/** The `aws` section of the definition, with defaults filled in. */
 export interface Aws extends Immutable<Omit<ParsedAws, ResolvedKeys>> {
   readonly architecture: Architecture;
   readonly image: Image;
@@ -173,10 +178,13 @@ export interface Aws extends Immutable<Omit<ParsedAws, ResolvedKeys>> {
   readonly network: {
     /** ID of an existing VPC. */
     readonly vpcId: string | undefined;
-    /** Range of a new VPC. */
+    /** CIDR range of the VPC to create; undefined for an existing VPC. */
     readonly cidr: string | undefined;
     readonly subnets: readonly AwsSubnet[];
-    /** Whether the definition has no subnets, so that a later version of this package may choose other zones. */
+    /**
+     * Whether `subnets` are the defaults, because the definition lists none. Terraform then ignores changes to their
+     * availability zones, since a newer cdktf-etcd may have different defaults.
+     */
     readonly hasDefaultSubnets: boolean;
     readonly internet: Internet;
     /** Route tables of an existing VPC that get a gateway endpoint for S3. */
@@ -187,7 +195,10 @@ export interface Aws extends Immutable<Omit<ParsedAws, ResolvedKeys>> {
   readonly clientAccess: {
     readonly cidrs: readonly string[];
     readonly securityGroupIds: readonly string[];
-    /** Whether the definition has neither list, so that `cidrs` is the new VPC, or empty. */
+    /**
+     * Whether the definition sets neither `cidrs` nor `securityGroupIds`. `cidrs` is then the range of the new VPC, or
+     * empty in an existing VPC.
+     */
     readonly isDefault: boolean;
   };
   readonly dataVolume: Readonly<Omit<ParsedAws["dataVolume"], "size"> & { sizeGiB: number }>;
@@ -198,7 +209,7 @@ export interface Aws extends Immutable<Omit<ParsedAws, ResolvedKeys>> {
 /** Additions to the members' cloud-config. The keys have the same names as in cloud-init. */
 export type CloudInit = Aws["cloudInit"];
 
-/** Terraform's state in S3. */
+/** Settings of the S3 backend that stores Terraform's state. */
 export interface AwsState {
   readonly bucket: string;
   readonly key: string;
@@ -216,7 +227,7 @@ export function failureTolerance(memberCount: number): number {
   return memberCount - quorum(memberCount);
 }
 
-/** `ETCD_INITIAL_CLUSTER`, the same on all members. */
+/** Returns the value of `ETCD_INITIAL_CLUSTER` for these members: comma-separated `name=peerUrl` pairs. */
 export function initialCluster(members: readonly Pick<Member, "name" | "peerUrl">[]): string {
   return members.map((member) => `${member.name}=${member.peerUrl}`).join(",");
 }
@@ -226,7 +237,7 @@ export function hasManagedPki({ tls }: Pick<Cluster, "tls">): boolean {
   return tls?.pkiFolder !== undefined;
 }
 
-/** Replaces `{member}` in paths. */
+/** Returns the paths of a member's TLS files, with the placeholder `{member}` replaced by `memberName`. */
 export function tlsFilesOf(files: TlsFiles, memberName: string): TlsFiles {
   const fill = (path: string): string => path.replaceAll("{member}", memberName);
   return { caFile: fill(files.caFile), certFile: fill(files.certFile), keyFile: fill(files.keyFile) };
@@ -235,7 +246,7 @@ export function tlsFilesOf(files: TlsFiles, memberName: string): TlsFiles {
 /** The name and target that identify a cluster. Clusters on different targets can have the same name. */
 export type ClusterIdentity = Pick<Cluster, "name" | "target">;
 
-/** Name of the stack and of its folder. */
+/** Returns the name of the cluster's CDKTF stack, `<name>-<target>`, which is also the name of its output folder. */
 export function stackId({ name, target }: ClusterIdentity): string {
   return `${name}-${target}`;
 }

@@ -9,9 +9,9 @@ import { formatPath, schemaIssues, valueAt, type PlacedIssue } from "./schema-is
 import { readYaml } from "./yaml";
 
 /**
- * Validates a definition given as an object and works out every address in it.
+ * Validates a cluster definition given as an object, and returns it with defaults and member addresses filled in.
  *
- * @throws {DefinitionError} with all invalid values, or else all broken rules
+ * @throws {DefinitionError} with all invalid values or, if there are none, all conflicts between values
  */
 export function defineCluster(definition: ClusterDefinition & { readonly target: "aws" }): AwsCluster;
 export function defineCluster(definition: ClusterDefinition): Cluster;
@@ -21,7 +21,7 @@ export function defineCluster(definition: ClusterDefinition): Cluster {
   return cluster;
 }
 
-/** Creates the error for a definition that is not in a file. */
+/** Creates the validation error for a definition given as an object, whose issues have no file name or line number. */
 export function definitionError(issues: readonly PlacedIssue[]): DefinitionError {
   return new DefinitionError(
     issues.map(({ path, message, remedy }) => ({ path: formatPath(path), message, remedy })),
@@ -29,9 +29,9 @@ export function definitionError(issues: readonly PlacedIssue[]): DefinitionError
 }
 
 /**
- * Returns a copy of the cluster with more additions to cloud-init.
+ * Returns a copy of the cluster with `cloudInit` merged into its `aws.cloudInit`.
  *
- * @throws {DefinitionError} with all issues in the additions
+ * @throws {DefinitionError} with all invalid values in `cloudInit`
  */
 export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinition = {}): AwsCluster {
   const { name, target, aws } = cluster;
@@ -47,18 +47,18 @@ export function withCloudInit(cluster: AwsCluster, cloudInit: CloudInitDefinitio
 
 /** Options of {@link parseCluster}. */
 export interface ParseOptions {
-  /** Name of the file in errors. The file is not read. @default "cluster.yaml" */
+  /** File name to show in error messages. The file is not read. @default "cluster.yaml" */
   readonly file?: string | undefined;
-  /** Returns the list of members in the file that `ssh.membersFrom` names. @default - the key is ignored */
+  /** Reads the list of members from the file named by `ssh.membersFrom`. @default - `ssh.membersFrom` is ignored */
   readonly readMembers?: ((file: string) => unknown) | undefined;
-  /** @internal The members of existing local clusters, which keep their ports. */
+  /** @internal Provides the members of local clusters that are already deployed, so that they keep their ports. */
   readonly localMembers?: KnownMembers | undefined;
 }
 
 /**
- * Validates the text of a `cluster.yaml`.
+ * Parses and validates the text of a `cluster.yaml`, and returns the cluster with defaults and addresses filled in.
  *
- * @throws {DefinitionError} with all invalid values, or else all broken rules, each with its line
+ * @throws {DefinitionError} with the lines of all invalid values or, if there are none, of all conflicts between values
  */
 export function parseCluster(text: string, options: ParseOptions = {}): Cluster {
   const { file = "cluster.yaml", readMembers, localMembers } = options;
@@ -84,8 +84,8 @@ export function parseCluster(text: string, options: ParseOptions = {}): Cluster 
 }
 
 /**
- * Validates and resolves a definition. Validation has two rounds: first all values, and if they are valid, all rules
- * between them.
+ * Validates a definition, and returns either the cluster with its defaults filled in, or the issues found. Rules that
+ * involve several values are checked only if every single value is valid.
  */
 export function examine(
   input: unknown,

@@ -21,7 +21,7 @@ import { boolean, cidr, domainName, integer, keys, oneOf, size, text, type Immut
 
 export const BYTES_PER_GIB = 1024 ** 3;
 
-/** Operating systems whose latest AMI is looked up. */
+/** The values of `aws.image`: operating systems for which cdktf-etcd can look up the latest AMI. */
 const IMAGES = ["amazon-linux-2023", "debian-12", "debian-13", "ubuntu-22.04", "ubuntu-24.04"] as const;
 export type Image = (typeof IMAGES)[number];
 
@@ -276,7 +276,7 @@ const awsKeys = keys({
   tags: tags.default({}),
 });
 
-/** Schema of `aws`. Naming the input type keeps the comments on the keys in the declaration files. */
+/** Schema of the definition's `aws` section. Its explicit type keeps the keys' doc comments in the `.d.ts` files. */
 export const awsSchema: z.ZodType<ParsedAws, AwsDefinition> = awsKeys;
 
 export type ParsedAws = z.output<typeof awsKeys>;

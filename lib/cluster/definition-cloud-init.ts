@@ -19,13 +19,16 @@ const path = text(/^(\/(?!\.\.?(\/|$))[\w.@+=,-]+)+$/, PATH).refine(
   refusal("is reserved by cdktf-etcd", "use a different path; configure etcd in etcd.settings"),
 );
 
-/** A CDKTF token anywhere in a text. Tokens for numbers are very large negative numbers. */
+/** Matches a CDKTF token anywhere in a string, including number tokens, which are huge negative numbers. */
 const REFERENCE = /\{TfToken\[|-8\.10956\d+e\+298/;
 
-/** Characters that a block of YAML cannot contain, or that would end its lines. */
+/** Matches characters that a YAML block scalar cannot contain unchanged, such as control characters. */
 const UNWRITABLE = /(?![\n\t])[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
 
-/** Returns a schema for multi-line text in user data. Its messages do not quote the text, which can be long. */
+/**
+ * Returns a schema for multi-line text in EC2 user data, which rejects CDKTF tokens and control characters. Its errors
+ * do not quote the text, which can be long.
+ */
 const lines = (allowed: string) =>
   textAcceptedBy((value) => {
     if (REFERENCE.test(value)) {
@@ -59,7 +62,7 @@ const ownKeys = keys({
   runcmd: z.array(lines("a shell command")).default([]),
 });
 
-/** Schema of `aws.cloudInit`. The named input type keeps the comments on the keys in the declaration files. */
+/** Schema of `aws.cloudInit`. Its type is explicit so that the keys' doc comments are kept in the `.d.ts` files. */
 export const cloudInitKeys: z.ZodType<z.output<typeof ownKeys>, CloudInitDefinition> = ownKeys;
 
 export interface CloudInitDefinition extends Immutable<z.input<typeof ownKeys>> {}

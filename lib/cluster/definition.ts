@@ -61,9 +61,12 @@ export const SSH_USER = /^\w[\w.@-]*$/;
 /** Matches a public SSH host key. A final line break is allowed, because keys from Terraform have one. */
 export const HOST_KEY = /^(?:ssh|ecdsa)-[\w@.-]+ [A-Za-z0-9+/]+=*(?: .*)?\n?$/;
 
-/** Matches an absolute path that needs no quotes in scripts and units. */
+/** Matches an absolute path that needs no quotes in shell scripts and systemd units. */
 const PLAIN_FOLDER = /^(?:\/\w[\w.-]*)+\/?$/;
-/** Folders that the system uses, empties or hides from etcd, and those that programs share. */
+/**
+ * Matches folders that must not hold etcd's data: system folders like `/etc` and `/tmp` with their subfolders, and
+ * shared parent folders like `/var/lib` itself.
+ */
 const SYSTEM_FOLDER =
   /^\/(?:(?:s?bin|boot|dev|etc|home|lib\d*|proc|root|run|sys|tmp|usr|var\/(?:cache|lock|run|tmp))(?:\/|$)|(?:media|mnt|opt|srv|var|var\/(?:backups|lib|local|log|opt))\/?$)/;
 
@@ -321,7 +324,7 @@ export const definitionSchema = keys({
   aws: awsSchema.optional(),
 });
 
-/** A definition with valid values. The rules between keys have not been checked. */
+/** A definition that has passed the schema. Validation rules that involve several keys are checked separately. */
 export type ParsedDefinition = z.output<typeof definitionSchema>;
 
 /** The content of `cluster.yaml`. */

@@ -22,7 +22,7 @@ export type ReleaseLine = "3.5" | "3.6" | "3.7";
 export interface LineSupport {
   /** Oldest release that can be upgraded to the next minor version. */
   readonly leaveFrom?: string;
-  /** URL with the reason for `leaveFrom`. */
+  /** URL of the etcd.io page on which this entry is based. Errors about unsupported upgrades link to it. */
   readonly source: string;
 }
 
@@ -37,7 +37,7 @@ export const RELEASE_LINES: ReleaseLine[] = (
 /** Lower limit for `etcd.release`. Older releases are not maintained: https://etcd.io/blog/2026/june-patch-release/ */
 export const OLDEST_SUPPORTED_RELEASE = "3.5.0";
 
-/** Official download URL. */
+/** Base URL of etcd's official release downloads. */
 export const DEFAULT_DOWNLOAD_BASE_URL = "https://github.com/etcd-io/etcd/releases/download";
 
 const NUMBER = "(0|[1-9]\\d*)";
@@ -47,7 +47,7 @@ export const LINE = new RegExp(`^${NUMBER}\\.${NUMBER}$`);
 
 const PINNED: Readonly<Record<string, Readonly<Record<Architecture, string>>>> = table.releases;
 
-/** Reads `3.6.14`; undefined for anything else (`3.6`, `v3.6.14`, `3.6.0-rc.1`). */
+/** Parses a release like `3.6.14`; undefined for any other form (`3.6`, `v3.6.14`, `3.6.0-rc.1`). */
 export function parseRelease(text: string): Release | undefined {
   const [, major, minor, patch] = RELEASE.exec(text) ?? [];
   return patch === undefined
@@ -62,7 +62,7 @@ export interface ReportedVersion {
   readonly isPreRelease: boolean;
 }
 
-/** Reads `3.5.16`, `3.7.0-rc.0` and versions with the suffix of a distribution; undefined for anything else. */
+/** Parses a version that etcd reports, with an optional suffix (`3.5.16`, `3.7.0-rc.0`); undefined if invalid. */
 export function parseVersion(text: string): ReportedVersion | undefined {
   const [, release, suffix = ""] = /^v?(\d+\.\d+\.\d+)(?:-(\S+))?/.exec(text) ?? [];
   return release === undefined
@@ -86,7 +86,7 @@ export function parseReleaseOrLine(text: string): Release {
 /**
  * Compares two releases for `Array.sort`: negative if `a` is older than `b`, zero if they are the same.
  *
- * @throws TypeError when either is not a release or a line.
+ * @throws TypeError when either is not a release (`3.6.14`) or a minor version (`3.6`)
  */
 export function compareReleases(a: string, b: string): number {
   const left = parseReleaseOrLine(a);
@@ -107,12 +107,12 @@ export function releaseLine(release: string): ReleaseLine | undefined {
 export const PINNED_RELEASES: readonly string[] = Object.keys(PINNED).sort((a, b) => compareReleases(b, a));
 
 /**
- * The minor version that clusters without `etcd.release` run. Pinning newer releases does not change it: an existing
- * cluster must never move to another minor version because this package was updated.
+ * The minor version of etcd to deploy if `etcd.release` is not set. It stays fixed when this package adds newer
+ * releases, so that a package update never moves an existing cluster to a different minor version.
  */
 export const DEFAULT_LINE: ReleaseLine = "3.6";
 
-/** The newest pinned release of {@link DEFAULT_LINE}. */
+/** The default etcd release: the newest patch of {@link DEFAULT_LINE} whose checksums are in this package. */
 export const DEFAULT_RELEASE: string = defaultRelease();
 
 /** The minor version of a release: `3.6` for `3.6.14`. */
@@ -151,7 +151,7 @@ export function releaseChangeProblem(from: string, to: string): Diagnostic | und
 /** First release from which a running cluster can be downgraded: https://etcd.io/docs/v3.7/downgrades/ */
 const OLDEST_WITH_DOWNGRADE = "3.6.0";
 
-/** Whether a running cluster can return to the previous minor version. */
+/** Whether a running cluster can be downgraded from `from` to `to`: by one minor version, from 3.6 or later. */
 export function canDowngrade(from: string, to: string): boolean {
   const current = parseReleaseOrLine(from);
   const previous = parseReleaseOrLine(to);
@@ -163,8 +163,8 @@ export function canDowngrade(from: string, to: string): boolean {
 }
 
 /**
- * The releases that a cluster has to run on the way from one release to a newer one, in order: the newest known patch
- * release of each minor version that it leaves. Empty if it can be upgraded directly.
+ * Returns the intermediate releases needed to upgrade from `from` to `to`, in order; empty for a direct upgrade. Each
+ * is the newest known patch release of its minor version.
  *
  * @throws TypeError when either is not a release
  */
@@ -252,8 +252,8 @@ export function pinningAdvice(
 }
 
 /**
- * The largest database, in bytes in use, whose hashes are compared routinely. A member commits no writes while it
- * hashes: `hashByRev` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/mvcc/kvstore.go. For 2 GB,
- * that takes seconds, or over a minute if the database is not in the page cache.
+ * Maximum database size (bytes in use) at which routine checks compare the members' data hashes. Hashing blocks a
+ * member's writes: for 2 GB, it takes seconds, or over a minute if the database is not in the page cache. See
+ * `hashByRev` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/mvcc/kvstore.go
  */
 export const MAX_HASHED_BYTES = 64 * 2 ** 20;

@@ -79,8 +79,8 @@ export function isReservedByAws(subnet: Ipv4Range, address: number): boolean {
 export const LARGEST_PRIVATE_NETWORK = 8;
 
 /**
- * Whether a range is wider than a /8. This catches 0.0.0.0/1 and 128.0.0.0/1, which together cover all addresses. False
- * for a CDKTF token.
+ * Whether a CIDR is wider than a /8, the largest private network; false for a CDKTF token. A test for only 0.0.0.0/0
+ * would miss 0.0.0.0/1 and 128.0.0.0/1, which together cover all addresses.
  */
 export function isWiderThanPrivate(cidr: string): boolean {
   const range = parseCidr(cidr);
@@ -94,7 +94,7 @@ export function isPrivate(address: number): boolean {
   return PRIVATE.includes(ipaddr.IPv4.parse(formatIpv4(address)).range());
 }
 
-/** The subnet with this prefix length and 0-based index in `range`. */
+/** Splits `range` into subnets of this prefix length, and returns the subnet at `index` (0-based). */
 export function subRange(range: Ipv4Range, prefixLength: number, index: number): Ipv4Range {
   const size = sizeOf(prefixLength);
   const first = range.first + index * size;
@@ -105,7 +105,7 @@ function sizeOf(prefixLength: number): number {
   return 2 ** (32 - prefixLength);
 }
 
-/** The network address. */
+/** Returns the network address: `address` with its host bits set to zero. */
 function networkOf(address: number, prefixLength: number): number {
   return Math.floor(address / sizeOf(prefixLength)) * sizeOf(prefixLength);
 }

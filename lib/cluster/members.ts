@@ -19,8 +19,8 @@ const SMALLEST_SUBNET_PREFIX = 28;
 const DEFAULT_ZONES = ["a", "b", "c"];
 
 /**
- * Default zones of the regions in which new accounts do not have the zones a, b and c. Zones also differ by account, so
- * the plan checks them; see `lib/constructs/plan-checks/zone-checks.ts`.
+ * Default availability zones for regions where new accounts lack zone a, b or c. Zones differ by account too, so they
+ * are checked during the Terraform plan; see `lib/constructs/plan-checks/zone-checks.ts`.
  * @see https://github.com/aws-cloudformation/cfn-lint/pull/1447 (`aws ec2 describe-availability-zones` in each region)
  * @see https://github.com/eksctl-io/eksctl/pull/3920 (cn-north-1)
  */
@@ -30,9 +30,9 @@ const OTHER_ZONES: Readonly<Record<string, readonly string[]>> = {
   "cn-north-1": ["a", "b", "d"],
 };
 
-/** Offset of the first default address in a subnet. `.10` is not reserved by AWS, and is easy to recognize. */
+/** Offset in a subnet at which members' default IP addresses start. `.10` is not reserved, and easy to recognize. */
 const FIRST_HOST = 10;
-/** Offset of the first default address in a /27 or /28. A /28 has 11 usable addresses from `.4` on. */
+/** Offset at which members' default IP addresses start in a /27 or /28. A /28 has 11 usable addresses from `.4`. */
 const FIRST_HOST_OF_A_SMALL_SUBNET = 4;
 
 export interface NamedMember {
@@ -40,7 +40,7 @@ export interface NamedMember {
   readonly address: string | undefined;
 }
 
-/** Returns the members' names and addresses. If the definition has only a count, they are `etcd-0`, `etcd-1`, … */
+/** Returns the members' names and addresses. If the definition has only a count, the names are `etcd-0`, `etcd-1`, … */
 export function namedMembers({ members }: Pick<ParsedDefinition, "members">): NamedMember[] {
   if (typeof members !== "number") return members.map(({ name, address }) => ({ name, address }));
   return Array.from({ length: members }, (_, index) => ({ name: `etcd-${index}`, address: undefined }));
@@ -52,8 +52,8 @@ export function newVpcCidr(aws: ParsedAws): string | undefined {
 }
 
 /**
- * Whether Session Manager is enabled. It is by default in a new VPC, because the check after a deploy has no other
- * route into it.
+ * Whether AWS Session Manager is enabled for the members. The default is true for a new VPC, because the post-deploy
+ * health check has no other route into that VPC.
  */
 export const usesSessionManager = ({ sessionManager, network }: ParsedAws): boolean =>
   sessionManager ?? network.vpcId === undefined;
@@ -69,7 +69,9 @@ export function natSubnetCidr(vpcCidr: string): string {
   return formatCidr(subRange(vpc, SMALLEST_SUBNET_PREFIX, subnets - 1));
 }
 
-/** The subnets from the definition, or one in each of three availability zones. */
+/**
+ * Returns the subnets that the definition lists. By default, a new VPC gets one in each of three availability zones.
+ */
 export function awsSubnets(aws: ParsedAws): AwsSubnet[] {
   const given = aws.network.subnets;
   if (given !== undefined) {
@@ -121,8 +123,8 @@ function isSmall({ prefixLength }: Ipv4Range): boolean {
 }
 
 /**
- * Addresses to reserve for members in a subnet of a new VPC: a range with the first default addresses, including those
- * of members that are added later, and the addresses of members outside of this range.
+ * Returns the IP addresses to reserve for members in a subnet of a new VPC. `range` is a small CIDR with the first
+ * default addresses, including room for future members. `others` lists the members' addresses outside that CIDR.
  */
 export function memberAddresses(
   { members }: AwsCluster,
@@ -147,7 +149,7 @@ export interface Listener {
   readonly metricsPort: number | undefined;
 }
 
-/** Addresses and ports of the member at `index` on this machine. The definition has those of the first member. */
+/** Returns the address and ports of a local member: the ports in the definition plus `index * portStep`. */
 export function localPorts(definition: ParsedDefinition, index: number): Listener {
   const { address, clientPort, peerPort, portStep } = definition.local;
   const step = index * portStep;
@@ -167,7 +169,7 @@ export type MemberIndex = Pick<Member, "name" | "index">;
  * Returns each local member's index, which determines its ports. Members keep their index when others are added or
  * removed. A new name gets the lowest unused index.
  *
- * @param known the members until now
+ * @param known the cluster's existing members, with their indexes
  */
 export function localIndexes(names: readonly string[], known: readonly MemberIndex[]): number[] {
   const used = new Set(known.map(({ index }) => index));

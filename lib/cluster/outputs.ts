@@ -33,11 +33,16 @@ const outputsSchema = z.object({
           availabilityZone: z.string(),
           /** Terraform address of the instance. */
           resource: z.string().optional(),
-          /** The instance's current settings, by key of the definition. Absent for the check at the end of a deploy. */
+          /**
+           * Settings that the instance runs with, keyed as in the definition. Not passed to the post-deploy health
+           * check.
+           */
           settings: z.record(z.string(), z.string()).optional(),
-          /** Settings that a new instance would get. Absent for the check at the end of a deploy. */
+          /**
+           * Settings that the instance would get if it were replaced now. Not passed to the post-deploy health check.
+           */
           definedSettings: z.record(z.string(), z.string()).optional(),
-          /** When the root volume was created from the AMI. Absent for the check at the end of a deploy. */
+          /** When the root volume was created from the AMI. Not passed to the post-deploy health check. */
           installedAt: z.string().optional(),
         })
         .optional(),
@@ -46,7 +51,7 @@ const outputsSchema = z.object({
   learners: z.array(z.string()),
   /** SSH login, only on the target ssh. */
   ssh: z.object({ user: z.string().regex(SSH_USER).optional(), port: z.number().optional() }).optional(),
-  /** PEM files on the operator's machine, absolute or relative to the project. Absent for plain HTTP. */
+  /** Paths of the operator's client TLS files, absolute or relative to the project. Absent for plain HTTP. */
   tls: z.object({ caFile: z.string(), certFile: z.string(), keyFile: z.string() }).optional(),
   /** The cluster's AWS resources. Absent on other targets. */
   aws: z
@@ -60,7 +65,7 @@ const outputsSchema = z.object({
       bucket: z.string(),
       /** Whether the members can be reached through AWS Session Manager. */
       sessionManager: z.boolean().optional(),
-      /** IPv4 ranges of the clients, from `aws.clientAccess` and `allowFrom`. */
+      /** IPv4 ranges that may connect to the client port, from `aws.clientAccess` and calls of `allowFrom()`. */
       clientCidrs: z.array(z.string()).optional(),
     })
     .optional(),
@@ -69,16 +74,16 @@ const outputsSchema = z.object({
 export type ClusterOutputs = Immutable<z.infer<typeof outputsSchema>>;
 export type MemberOutput = ClusterOutputs["members"][number];
 
-/** IDs that are only known after the deploy. */
+/** The AWS part of the Terraform output `etcd_cluster`: mostly resource IDs, known only after the deploy. */
 export interface AwsOutputs extends NonNullable<ClusterOutputs["aws"]> {
   /** Each member's AWS resources, by member name. */
   readonly members: ReadonlyMap<string, NonNullable<MemberOutput["aws"]>>;
 }
 
-/** Name of the Terraform output. */
+/** Name of the Terraform output that describes the deployed cluster. */
 export const CLUSTER_OUTPUT = "etcd_cluster";
 
-/** The value of the Terraform output for a cluster. */
+/** Builds the value of the Terraform output `etcd_cluster`, which describes the cluster and its members. */
 export function outputsOf(cluster: Cluster, aws?: AwsOutputs): ClusterOutputs {
   return {
     schemaVersion: 2,
@@ -119,7 +124,7 @@ export function sshDestination(
   ];
 }
 
-/** Parses the output; undefined if this version does not support it. */
+/** Parses the Terraform output `etcd_cluster`; undefined if it is invalid or has an unsupported schema version. */
 export function parseOutputs(value: unknown): ClusterOutputs | undefined {
   return outputsSchema.safeParse(value).data;
 }

@@ -5,10 +5,10 @@ import type { Cluster } from "./cluster";
 /** Folder of all clusters' certificates. Git ignores its files. */
 export const PKI_ROOT = "pki";
 
-/** Folder of certificates on AWS machines. */
+/** Folder of a member's certificates and keys on its machine, for the targets `aws` and `ssh`. */
 export const MACHINE_TLS_FOLDER = "/etc/etcd/tls";
 
-/** Name of the client certificate for `verify` and `status`. */
+/** Name of the client certificate with which commands like `verify` and `status` connect by default. */
 export const OPERATOR = "operator";
 
 /** Paths of a PEM certificate and its key. */
@@ -17,7 +17,7 @@ export interface KeyPairFiles {
   readonly keyFile: string;
 }
 
-/** The certificates of each member. The purpose is also the name of their files. */
+/** The certificates that each member has. `purpose` is the base name of the files, and `plane` is the signing CA. */
 export const MEMBER_CERTIFICATES = [
   { purpose: "server", plane: "client" },
   { purpose: "peer", plane: "peer" },
@@ -33,19 +33,22 @@ export interface PkiLayout {
   readonly clientCa: KeyPairFiles;
   /** CA that signs peer certificates. */
   readonly peerCa: KeyPairFiles;
-  /** File with the client CA file and the peer CA file as they were before the most recent step of a CA rotation. */
+  /** Path of a PEM bundle with the client and peer CA certificates from before the latest step of a CA rotation. */
   readonly previousCasFile: string;
-  /** File with the new client CA and the new peer CA, during a rotation. */
+  /** Path of a PEM bundle with the new client and peer CA certificates, during a CA rotation. */
   readonly newCasFile: string;
-  /** Key of a new CA, until step 2 of a rotation. */
+  /** Returns the path at which a CA rotation keeps the new CA's private key until that CA starts signing (step 2). */
   readonly newCaKeyFile: (plane: "client" | "peer") => string;
-  /** Key of an old CA, from step 2 until the end of a rotation. */
+  /** Returns the path at which a CA rotation keeps the old CA's private key once the new CA signs (step 2). */
   readonly oldCaKeyFile: (plane: "client" | "peer") => string;
   /** Server certificate of a member. */
   readonly server: (memberName: string) => KeyPairFiles;
-  /** Peer certificate of a member, for both directions. */
+  /** Returns the paths of a member's peer certificate and key, used for incoming and outgoing peer connections. */
   readonly peer: (memberName: string) => KeyPairFiles;
-  /** Client certificate of a member's HTTP gateway. It has no common name, so the gateway is not a user. */
+  /**
+   * Returns the paths of the client certificate and key with which a member's HTTP gateway connects to etcd. The
+   * certificate has no common name, so that requests through the gateway do not get an etcd user's permissions.
+   */
   readonly gateway: (memberName: string) => KeyPairFiles;
   /** Client certificate of an operator or application. */
   readonly client: (clientName: string) => KeyPairFiles;
@@ -54,8 +57,8 @@ export interface PkiLayout {
 type PkiOwner = Pick<Cluster, "name" | "target">;
 
 /**
- * Returns the paths of a cluster's certificates and keys. A local cluster uses `pki/<name>.local`, so that it never
- * shares a CA with a real one: cluster names cannot contain a dot.
+ * Returns the paths of a cluster's certificates and keys in `pki/<name>`. A local cluster uses `pki/<name>.local`, so
+ * that it never shares a CA with an AWS or SSH cluster, whose name cannot contain a dot.
  */
 export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
   const folder = target === "local" ? `${PKI_ROOT}/${name}.local` : `${PKI_ROOT}/${name}`;
@@ -79,7 +82,7 @@ export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
   };
 }
 
-/** Names of a member's certificates and keys, in the bucket and on the machine. */
+/** File names of a member's certificates and keys, both in the cluster's S3 bucket and on the member's machine. */
 export const MEMBER_TLS_FILES = [
   "client-ca.crt",
   "peer-ca.crt",
@@ -95,7 +98,7 @@ export function memberTlsFiles(cluster: PkiOwner, memberName: string): Record<Tl
   return Object.fromEntries(MEMBER_TLS_FILES.map((name) => [name, pathOf(name)])) as Record<TlsFile, string>;
 }
 
-/** Matches a client name. Like a member name, it is valid in file names and common names. */
+/** Matches a valid name for a client certificate. The name must be safe as a file name and as a common name. */
 const CLIENT_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
 /**
@@ -113,10 +116,10 @@ export function checkClientNames(names: readonly string[]): void {
 }
 
 /**
- * Rejects the given names, each of which belongs to both a member and a client. etcd takes the common name of a
- * certificate as the user, and the users of members can have the role root.
+ * Rejects names that the caller found in use by both a member and a client. etcd takes a certificate's common name as
+ * the user name, so such a client would log in as the member's user, which can have the role root.
  *
- * @throws {UsageError} if there are any such names
+ * @throws {UsageError} if the list is not empty
  */
 export function rejectSharedNames([name]: readonly string[]): void {
   if (name !== undefined) {

@@ -4,9 +4,9 @@ import type { EtcdSettings } from "./settings/table";
 import { TRAITS } from "./traits";
 
 /**
- * Returns default settings that block requests from web pages to a member without TLS. Browsers can send simple
- * requests to the HTTP gateway, and a page can give the member a DNS name of its own. gRPC is not affected: browsers
- * cannot use it, and etcd does not check host names there.
+ * Returns default settings that protect a member without TLS from malicious web pages; empty with TLS. They disable the
+ * HTTP gateway, which browsers can call, and restrict the accepted host names, which prevents DNS rebinding. gRPC is
+ * not affected: browsers cannot use it, and etcd does not check host names there.
  *
  * @see `HostWhitelist` in https://github.com/etcd-io/etcd/blob/release-3.6/server/embed/config.go
  */

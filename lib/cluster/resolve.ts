@@ -32,7 +32,7 @@ import { TRAITS } from "./traits";
 /** Returns the members of an existing local cluster. */
 export type KnownMembers = (clusterName: string) => readonly MemberIndex[];
 
-/** Resolves names, addresses and defaults of a valid definition. */
+/** Builds a `Cluster` from a validated definition, by filling in member names, addresses and defaults. */
 export function resolve(definition: ParsedDefinition, localMembers: KnownMembers = () => []): Cluster {
   const tls = resolveTls(definition);
   const { target, etcd, learners, auth, postDeployCheck } = definition;
@@ -170,8 +170,8 @@ export function resolveCloudInit(...parts: readonly CloudInit[]): CloudInit {
 const SESSION_MANAGER_SERVICES = ["ssm", "ssmmessages"] as const;
 
 /**
- * Returns the AWS services that get interface endpoints. Session Manager gets them even with a NAT gateway: there is
- * only one gateway, so the loss of its zone would cut off all members.
+ * Returns the AWS services that get VPC interface endpoints. Session Manager gets endpoints even if the VPC has a NAT
+ * gateway, because an outage of that single gateway's zone would otherwise cut off access to all members.
  */
 function interfaceEndpoints(aws: ParsedAws): string[] {
   const { network } = aws;

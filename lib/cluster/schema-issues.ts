@@ -8,7 +8,7 @@ import { normalizeKey, DERIVED_FLAG, isDerivedFlag, UNSUPPORTED_FLAG } from "./s
 export type Path = readonly PropertyKey[];
 type ZodIssue = z.core.$ZodIssue;
 
-/** An issue with the path of its key. `yaml.ts` adds the line. */
+/** A validation error in a definition, located by its key path. `yaml.ts` converts the path to a line and column. */
 export interface PlacedIssue {
   readonly path: Path;
   /** Whether the issue is about the key itself (an unknown one), not about its value. */
@@ -17,7 +17,7 @@ export interface PlacedIssue {
   readonly remedy?: string | undefined;
 }
 
-/** All schema errors in `input`. */
+/** Validates `input` against `schema`, and returns all errors with messages for the user. */
 export function schemaIssues(schema: z.ZodType, input: unknown): PlacedIssue[] {
   const issues = schema.safeParse(input).error?.issues ?? [];
   return issues.flatMap((zodIssue) => describe(zodIssue, schema, input, []));
@@ -56,8 +56,8 @@ function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: P
 }
 
 /**
- * Returns the issues nested in an invalid record key or union. For a union, they come from the alternative that has the
- * right type, but invalid keys.
+ * Returns the more specific issues inside a zod issue about a record key or a union, if any. For a union, these are the
+ * issues of the alternative that matches the value's type but rejects its content.
  */
 function causesOf(zodIssue: ZodIssue): readonly ZodIssue[] | undefined {
   if (zodIssue.code === "invalid_key") return zodIssue.issues;
@@ -67,7 +67,10 @@ function causesOf(zodIssue: ZodIssue): readonly ZodIssue[] | undefined {
   );
 }
 
-/** Returns advice for a number or boolean where text is expected. It suggests quotes only if they make it valid. */
+/**
+ * Returns advice for a YAML value that was parsed as a number or boolean where a string is expected. It suggests quotes
+ * only if the quoted value would be valid.
+ */
 function adviceForText(schema: z.ZodType, path: Path, text: string): string | undefined {
   const input = path.reduceRight<unknown>(
     (inner, key) => (typeof key === "number" ? [inner] : { [key]: inner }),
@@ -91,7 +94,7 @@ export function isRecord(value: unknown): value is Record<PropertyKey, unknown> 
   return typeof value === "object" && value !== null;
 }
 
-/** The keywords of JSON Schema that are used here. */
+/** A JSON Schema, typed only as far as needed to walk its nested keys. */
 export interface JsonSchema {
   readonly [keyword: string]: unknown;
   readonly properties?: Readonly<Record<string, JsonSchema>>;
@@ -99,13 +102,13 @@ export interface JsonSchema {
   readonly anyOf?: readonly JsonSchema[];
 }
 
-/** Maximum number of valid keys that an error lists. Longer lists are not shown. */
+/** Maximum number of valid keys that an "unknown key" error lists. With more, it refers to an example file. */
 const MAX_LISTED = 12;
 
-/** Valid keys by the path of their mapping, e.g. `etcd.settings`. */
+/** Maps the path of each section of a definition, e.g. `etcd.settings`, to the keys allowed in that section. */
 export const VALID_KEYS: ReadonlyMap<string, readonly string[]> = new Map(keysByPlace(jsonSchema));
 
-/** What is wrong with an unknown key at `place`, and what to write instead. */
+/** Returns the error message and advice for an unknown key in a definition. `place` is the path of its parent. */
 export function describeUnknownKey(
   key: string,
   place: string,
@@ -177,7 +180,7 @@ export function formatPath(path: Path): string {
   }, "");
 }
 
-/** The path without list indexes: `members[].name`. */
+/** Formats a key path without its list indexes, e.g. `members[].name`. */
 export function placeOf(path: Path): string {
   return path.reduce<string>((text, key) => {
     if (typeof key === "number") return `${text}[]`;

@@ -4,31 +4,37 @@ import type { ClusterIdentity, Target } from "./cluster";
 export interface Traits {
   /** Where the cluster runs, as a phrase that follows its name in messages, e.g. "on AWS". */
   readonly location: string;
-  /** Whether the members are processes on this machine, with loopback addresses and the etcd that is installed. */
+  /** Whether the members are processes on this machine, with loopback addresses and a local etcd binary. */
   readonly isOnThisMachine: boolean;
   /** Whether the definition decides the CPU architecture. If not, it is known only when the machines are checked. */
   readonly definesArchitecture: boolean;
-  /** Whether this machine may be unable to reach healthy members, so that they are "unreachable", not "unhealthy". */
+  /**
+   * Whether the members are in a private network to which this machine may have no route. If so, a cluster that cannot
+   * be reached is reported as "unreachable" instead of "unhealthy".
+   */
   readonly hasPrivateNetwork: boolean;
-  /** The value of `--via` that forces the target's tunnels; undefined without tunnels. */
+  /** The `--via` value that forces connections to members through a tunnel: `ssh` or `ssm`. Undefined for `local`. */
   readonly via: string | undefined;
-  /** Whether the members take backups by themselves. */
+  /** Whether the target supports automatic hourly backups, which run on the members' machines. */
   readonly hasHourlyBackups: boolean;
-  /** Whether the members send requests themselves, for which they need users if authentication is enabled. */
+  /** Whether members need their own etcd users when authentication is enabled, e.g. for their backup scripts. */
   readonly hasMemberUsers: boolean;
-  /** Default of `--timeout` for each step of `up` and `roll`, with an empty database. */
+  /** Default `--timeout` for each step of `up` and `roll`, before extra time is added for the database's size. */
   readonly stepTimeoutMs: number;
-  /** Default of `--timeout` for `restore`, with an empty database. */
+  /** Default `--timeout` for `restore`, before extra time is added for the database's size. */
   readonly restoreTimeoutMs: number;
-  /** Whether commands ask before they change the cluster, and an outage needs `--allow-downtime`. */
+  /** Whether commands ask for confirmation before changing the cluster, and need `--allow-downtime` for an outage. */
   readonly asks: boolean;
   /** Whether starting a stopped member, or the members of a new cluster, is harmless and needs no confirmation. */
   readonly startsWithoutAsking: boolean;
-  /** Whether `cdktf deploy` leaves steps out, which `roll` carries out when it is run without member names. */
+  /**
+   * Whether `cdktf deploy` leaves some changes pending, such as replacing instances. `cdktf-etcd roll` without member
+   * names then applies them.
+   */
   readonly rollFinishesDeploy: boolean;
-  /** Whether each machine has its own backups, between which `--machine` chooses. */
+  /** Whether backups are stored separately on each member's machine. `--machine` then selects whose backups to use. */
   readonly hasBackupsPerMachine: boolean;
-  /** Whether a deploy works without the private keys, e.g. in CI, because the members' copies stay in the bucket. */
+  /** Whether a deploy works without the TLS private keys, e.g. in CI, because the members' keys are already in S3. */
   readonly deploysWithoutKeys: boolean;
   /** Whether a project must install CDKTF to deploy. */
   readonly needsCdktf: boolean;

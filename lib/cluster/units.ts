@@ -1,6 +1,6 @@
 import { quote } from "../common/messages";
 
-/** A parsed value, or a message and advice. */
+/** The result of parsing: the value, or an error message with optional advice on how to fix the input. */
 export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly message: string; readonly remedy?: string | undefined };

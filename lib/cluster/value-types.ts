@@ -23,16 +23,14 @@ import {
 export type Immutable<T> = T extends object ? { readonly [K in keyof T]: Immutable<T[K]> } : T;
 
 /**
- * Returns the schema of a mapping that rejects unknown keys. Unlike the type of `z.strictObject`, this type keeps
- * comments on keys in declaration files, where editors find them.
+ * Returns an object schema that rejects unknown keys. It wraps `z.strictObject` with a return type that keeps the keys'
+ * doc comments in `.d.ts` files, so that editors show them.
  */
 export function keys<T extends z.core.$ZodShape>(shape: T): z.ZodObject<T, z.core.$strict> {
   return z.strictObject(shape);
 }
 
-/**
- * Returns error options for zod's `refine`. The value is quoted after the message, and later checks of it are skipped.
- */
+/** Returns options for zod's `refine` that report "<message>, got <value>" and skip the value's remaining checks. */
 export function refusal(message: string, remedy?: string): z.core.$ZodCustomParams {
   return { error: ({ input }) => `${message}, got ${quote(input)}`, params: { remedy }, abort: true };
 }
@@ -79,7 +77,7 @@ export function oneOf<const V extends string>(values: readonly V[], allowed?: st
   return z.literal(values, `must be ${allowed ?? joinOr(values.map((known) => `"${known}"`))}`);
 }
 
-/** Returns a schema for text that matches a pattern. `allowed` completes "must be …". */
+/** Returns a schema for a string that matches `pattern`. Its error message is "must be <allowed>". */
 export function text(pattern: RegExp, allowed: string, remedy?: string) {
   return z
     .string(`must be ${allowed}`)
@@ -87,12 +85,12 @@ export function text(pattern: RegExp, allowed: string, remedy?: string) {
     .meta({ pattern: pattern.source });
 }
 
-/** Returns a schema for text that `parse` accepts. The value is the original text. */
+/** Returns a schema that validates a string with `parse`, but outputs the string itself, not the parsed value. */
 export function textAcceptedBy(parse: (text: string) => Parsed<unknown>, allowed: string) {
   return z.string(`must be ${allowed}`).superRefine((value, context) => void parsedBy(parse)(value, context));
 }
 
-/** Returns a schema for a non-empty list of unique items. etcd gets it comma-separated: items must have no commas. */
+/** Returns a schema for a non-empty list of unique items. `item` must reject commas, etcd's list separator. */
 export function listOf<V extends string>(item: z.ZodType<V, V>): z.ZodType<readonly V[], readonly V[]> {
   return z
     .array(item)
@@ -127,7 +125,7 @@ export const ipv4Address = textAcceptedBy(parseIpv4, "an IPv4 address like 10.40
 
 export const cidr = textAcceptedBy(parseCidr, "an IPv4 range like 10.40.0.0/24");
 
-/** A domain with at least two labels, without a dot at the end. */
+/** Schema for a lowercase domain name with at least two labels and no trailing dot. */
 export const domainName = text(
   /^(?=.{1,253}$)[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)+$/,
   'a domain like "etcd.example.internal"',
@@ -149,7 +147,7 @@ export const hostName = z
   .string(MUST_BE_HOST)
   .refine(isHost, refusal(MUST_BE_HOST, "use e.g. etcd.example.com, 10.1.0.11 or fd00::11"));
 
-/** Returns a schema for an absolute path without control characters, which would break the env file. */
+/** Returns a schema for an absolute path. It rejects control characters, which would break etcd's environment file. */
 export function absolutePath(example: string) {
   return text(/^\/[^\u0000-\u001f\u007f]*$/, "an absolute path", `use e.g. ${example}`);
 }
@@ -178,8 +176,8 @@ export const baseUrl = textAcceptedBy((text) => {
 }, "an http or https URL").meta({ format: "uri", pattern: "^https?://" });
 
 /**
- * Returns a schema factory for numbers with a unit. The pattern is only for editors, because `parse` has better
- * messages.
+ * Returns a function that creates schemas for a number with a unit (a size or duration) within a given range. `pattern`
+ * only goes into the JSON Schema for editors. Validation uses `parse`, which has better error messages.
  */
 function quantity(
   form: string,

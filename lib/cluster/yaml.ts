@@ -13,19 +13,22 @@ import { DefinitionError, type ValidationIssue } from "../common/errors";
 import { escapeText } from "../common/messages";
 import { formatPath, type Path, type PlacedIssue } from "./schema-issues";
 
-/** Maximum length of a definition. It catches wrong files, which would cause thousands of YAML errors. */
+/**
+ * Maximum length of a definition file. A longer file is probably not a definition, and would cause thousands of YAML
+ * errors.
+ */
 const MAX_CHARACTERS = 256 * 1024;
 
 /** Maximum nesting depth, far above the depth of a valid definition. */
 const MAX_DEPTH = 50;
 
-/** Length at which the parser's messages are cut, because they can quote long parts of the file. */
+/** Length at which the YAML parser's error messages are cut, because they can quote long parts of the file. */
 const MAX_MESSAGE_LENGTH = 160;
 
 const WRONG_FILE = "is this the right file?";
 const MINIMAL_DEFINITION = "a minimal definition is: { name: my-cluster, target: local }";
 
-/** A parsed definition, with the position of each value. */
+/** The parsed YAML of a definition, with a method that locates validation errors in the file. */
 export interface YamlSource {
   readonly value: unknown;
   /** Adds the file, line and column to an issue. */
@@ -93,7 +96,10 @@ function printable(message: string, text: string): string {
   return `not valid YAML: ${escapeText(message.slice(0, MAX_MESSAGE_LENGTH)).replaceAll("\n", "\\n")}`;
 }
 
-/** The offset of the value or its key. If neither is in the text, that of the nearest mapping or list around it. */
+/**
+ * Returns the character offset in the YAML text of the value at `path`, or of its key if `atKey` is set. If the path
+ * does not exist, returns the offset of its nearest existing parent.
+ */
 function offsetOf(document: Document, path: Path, atKey: boolean): number {
   const keyOffset = offsetOfKey(document, path);
   if (atKey && keyOffset !== undefined) return keyOffset;
@@ -119,9 +125,9 @@ function offsetOfKey(document: Document, path: Path): number | undefined {
 }
 
 /**
- * Returns the offset at which the nesting exceeds `MAX_DEPTH`, if any. This is checked before the text is parsed,
- * because the parser is recursive: V8 does not throw but ends the process when a regular expression is compiled at the
- * end of the stack ("RegExpCompiler Allocation failed").
+ * Returns the offset at which YAML text is nested deeper than `MAX_DEPTH`, if any. Call it before parsing, because the
+ * recursive parser could exhaust the stack. V8 can then abort the process instead of throwing ("RegExpCompiler
+ * Allocation failed").
  */
 function offsetOfDeepNesting(text: string): number | undefined {
   const parser = new Parser();
@@ -133,8 +139,8 @@ function offsetOfDeepNesting(text: string): number | undefined {
 }
 
 /**
- * Returns the offset of the alias that an error names, or 0. The parser's error for an unknown alias has no position,
- * but ends with its name.
+ * Returns the offset of the YAML alias (`*name`) that an error message is about, or 0. The parser's error for an
+ * unknown alias has no position, but ends with the alias's name.
  */
 function offsetOfAlias(document: Document, message: string): number {
   let offset: number | undefined;

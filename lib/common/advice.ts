@@ -11,13 +11,16 @@ export const DEFAULT_DEFINITION_FILE = "cluster.yaml";
 const CLUSTER_OPTIONS = ["cluster", "stack"] as const;
 const LOGIN_OPTIONS = ["client", "cacert", "cert", "key", "user"] as const;
 const ALL_OPTIONS = ["endpoints", ...CLUSTER_OPTIONS, "outputsFile", "via", ...LOGIN_OPTIONS] as const;
-/** Commands that accept connection options, such as `--endpoints`. Only `etcdctl` has `--client`. */
+/** Subcommands that accept connection options, such as `--endpoints`. Of these, only `etcdctl` accepts `--client`. */
 const CLIENT_COMMANDS = ["etcdctl", "defrag", "grant", "status", "verify"];
 
-/** The options that select a cluster, and how to connect to it. */
+/** The CLI options that select a cluster and say how to connect to it, e.g. `--cluster`, `--endpoints` and `--cert`. */
 export type ClusterSelector = { readonly [Name in (typeof ALL_OPTIONS)[number]]?: string | undefined };
 
-/** Removes this run's credentials from a suggested command, so that it connects as the operator. */
+/**
+ * Overrides that remove the user's credential options from a command suggested in a message. That command then connects
+ * with the default `operator` certificate.
+ */
 export const AS_OPERATOR: ClusterSelector = {
   client: undefined,
   cert: undefined,
@@ -25,61 +28,69 @@ export const AS_OPERATOR: ClusterSelector = {
   user: undefined,
 };
 
-/** The options and state of the running command, from which suggested commands are built. */
+/** The options and state of the running command, used to build the commands that errors and warnings suggest. */
 export interface RunContext extends ClusterSelector {
-  /** How the user's shell starts this CLI. @default "cdktf-etcd" */
+  /** Name or path with which the user starts this CLI, for commands suggested in messages. @default "cdktf-etcd" */
   readonly program?: string | undefined;
   /**
-   * Whether the cluster is known only from its outputs. The definition is missing, or is that of a different cluster.
+   * Whether the cluster is known only from its Terraform outputs, without a matching definition file. Commands
+   * suggested in messages then show the placeholder `--cluster FILE`.
    */
   readonly lacksDefinition?: boolean;
-  /** Whether suggested commands have `--cluster` even for `cluster.yaml`, for a shell whose variables are not known. */
+  /**
+   * Whether commands suggested in messages include `--cluster` even for the default `cluster.yaml`. They may be run in
+   * a shell whose environment variables select a different cluster.
+   */
   readonly isExplicit?: boolean;
   /** Advice on how to continue, printed as the last line after Ctrl-C. */
   afterInterruption?: string | undefined;
 }
 
 /**
- * Makes a suggested command independent of this run's shell and credentials. Commands in Terraform's state must be the
- * same for `up` and for `cdktf`, and in every shell.
+ * Overrides that make a suggested command line independent of the current credentials and of how the CLI was started.
+ * Used for commands stored in Terraform's state, which must be the same for `up` and `cdktf`, in every shell.
  */
 export const IN_ANY_SHELL: RunContext = { ...AS_OPERATOR, program: undefined, isExplicit: true };
 
 const runContexts = new AsyncLocalStorage<RunContext>();
 
-/** Runs a CLI command or a public operation, so that the commands it suggests include `options`. */
+/**
+ * Calls `run` in an async context in which commands suggested in messages include `options`, such as `--cluster`. Wraps
+ * each CLI command and public operation.
+ */
 export function withSelector<T>(options: RunContext, run: (context: RunContext) => T): T {
   const context = { ...options };
   return runContexts.run(context, run, context);
 }
 
 /**
- * Calls `run` with `options` for suggested commands, unless a run has already set its own. Applications also call the
- * library outside of a run.
+ * Calls `run` so that commands suggested in its messages include `options`, such as `--endpoints`. This is a fallback
+ * for direct library calls: inside a CLI command or public operation, that command's options are kept.
  */
 export const withDefaultSelector = <T>(options: ClusterSelector, run: () => T): T =>
   runContexts.run(runContexts.getStore() ?? options, run);
 
 /**
- * Whether a run is active and does not select its cluster by a list of endpoints. Otherwise, suggested commands like
- * `up` and `logs` would act on a different cluster.
+ * Whether messages may suggest commands that need the cluster's definition, such as `up` and `logs`. False if the
+ * cluster was selected by `--endpoints` or no command is running, because they could then act on the wrong cluster.
  */
 export function hasDefinition(): boolean {
   const selector = runContexts.getStore();
   return selector !== undefined && selector.endpoints === undefined;
 }
 
-/** Updates the context of this run, e.g. with where it found its cluster, or with the advice after Ctrl-C. */
+/** Merges `found` into the running command's context, e.g. the endpoints it uses or advice to print on Ctrl-C. */
 export function addToRunContext(found: RunContext): void {
   Object.assign(runContexts.getStore() ?? {}, found);
 }
 
 /**
- * Returns a command line to suggest, with the options that select this run's cluster. Do not keep it in a module's
- * constant.
+ * Returns a command line to suggest in a message, with the options that select the running command's cluster. Do not
+ * call it while a module loads, because those options are not known yet.
  *
- * @param words the subcommand and its arguments, quoted for a shell. For `up`, they must include all its options.
- * @param instead replaces options of this run; an empty value omits one
+ * @param words the subcommand and its arguments, quoted for a shell. Pass all options of `up` here instead of
+ * appending them to the result, because `up` can become two commands (`cdktf deploy` and `roll`).
+ * @param instead overrides for the running command's options; an empty value omits that option
  */
 export function commandFor(words: string, instead: RunContext = {}): string {
   const selector = { ...runContexts.getStore(), ...instead };
@@ -122,7 +133,7 @@ function optionsOf(command: string, selector: RunContext): string[] {
   });
 }
 
-/** The value of `--cluster`; undefined if the command finds the same cluster without it. */
+/** Returns the `--cluster` value for a command suggested in a message; undefined if the option is not needed. */
 function clusterOption(isClient: boolean, selector: RunContext): string | undefined {
   const { endpoints, cluster, stack, outputsFile, lacksDefinition, isExplicit } = selector;
   if ((endpoints ?? stack) !== undefined || (isClient && outputsFile !== undefined)) return cluster;
@@ -137,8 +148,8 @@ function clusterOption(isClient: boolean, selector: RunContext): string | undefi
 }
 
 /**
- * Returns advice on how to apply `edit` through a backup and a restore. The backup comes before the edit, because
- * `backup take` may be unable to connect with the new definition.
+ * Returns advice for a change that needs a restore: take a backup, make the `edit` to the definition, then restore. The
+ * backup comes first, because `backup take` may be unable to connect with the edited definition.
  */
 export const changeByRestoreAdvice = (edit: string): string =>
   `stop the clients, run ${quotedCommand("backup take")}, ${edit}, and run ${quotedCommand("restore --from NAME")} with the name of that backup`;

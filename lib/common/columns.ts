@@ -12,7 +12,9 @@ interface TableWidth {
   readonly minLastColumn: number;
 }
 
-/** Formats a table with headers, like kubectl. Cells can contain text from other programs. */
+/**
+ * Formats a table with headers, like kubectl. Control characters are removed from the cells, which may be untrusted.
+ */
 export function renderColumns(
   headers: readonly string[],
   cells: readonly (readonly string[])[],
@@ -35,7 +37,7 @@ export function renderColumns(
 
 const pad = (text: string, width: number): string => text + " ".repeat(width - widthOf(text));
 
-/** Replaces the text that does not fit with `…`. */
+/** Shortens text that is wider than `room` terminal columns, and ends it with `…`. */
 function truncate(text: string, room: number): string {
   if (widthOf(text) <= room) return text;
   let kept = "";

@@ -3,7 +3,7 @@
  * with its stack trace.
  */
 
-/** What a command may have changed. `certificates` are only those in the project; `cluster` is anything else. */
+/** What a failed command may have changed: nothing, only the certificate files in the project, or the cluster. */
 export type Changed = "nothing" | "certificates" | "cluster";
 
 /** Base class of all errors that are not bugs. */

@@ -1,13 +1,16 @@
 import type { Progress } from "./print";
 
 /**
- * Time without output before a `still …` line. It is just above the 10 s at which downloads and Terraform report their
- * own progress.
+ * Time without output after which a progress line like `still checking the backup (11 s)` is printed. It is just above
+ * the 10 s interval at which downloads and Terraform report their own progress.
  */
 const MAX_SILENCE_MS = 11_000;
 
 export interface StepProgress extends Progress {
-  /** Names the work that begins, such as `checking the backup`. Without a name, the heartbeat pauses. */
+  /**
+   * Reports the step that is starting, such as `checking the backup`, for the periodic `still <step>` progress lines.
+   * Calling it without a step pauses those lines.
+   */
   readonly onStep?: ((step?: string) => void) | undefined;
 }
 
@@ -17,7 +20,7 @@ interface Asking {
   readonly ask?: (question: string, expected?: string) => Promise<void>;
 }
 
-/** Prints the current step whenever `work` has been silent for too long, except during a question. */
+/** Runs `work`, and prints `still <current step>` whenever it has been silent for 11 s, except during a prompt. */
 export async function withHeartbeat<Io extends StepOutput & Asking, T>(
   io: Io,
   work: (io: Io & StepOutput) => Promise<T>,

@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 
 /**
- * Loads a CommonJS package when it is first needed. `await import()` uses Node's ES module loader, which needs 50 ms
- * more for etcd3.
+ * A `require` function for loading a CommonJS package only when it is needed. It is faster than `await import()`, whose
+ * ES module loader takes 50 ms longer to load the `etcd3` package.
  */
 export const lazyRequire = createRequire(__filename);

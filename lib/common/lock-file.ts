@@ -5,8 +5,8 @@ import { startTimeOf } from "./process-identity";
 const ATTEMPTS = 4;
 
 /**
- * Takes a lock among the processes of this machine; deleting the file releases it. The lock of a process that was
- * killed is ignored.
+ * Tries to take an inter-process lock by creating `lockFile`; deleting the file releases it. A stale lock, whose
+ * process no longer runs, is taken over.
  *
  * @returns the ID of the process that holds the lock; undefined if this call has taken it
  */

@@ -2,7 +2,7 @@
 import { getSystemErrorMap, stripVTControlCharacters } from "node:util";
 import { CdktfEtcdError, ExternalError } from "./errors";
 
-/** Advice for a member's full disk. No command deletes these files to make room. */
+/** Advice for when a member's disk is full. The user must delete the files: cdktf-etcd never does so to free space. */
 export const DELETE_OLD_DATA =
   "delete old data directories (next to the member's present one) or backups (before-*) that you no longer need";
 
@@ -29,7 +29,8 @@ export function counted(count: number, noun: string): string {
 const byteUnits = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
 
 /**
- * A size in the format of etcdctl: `Bytes` of https://github.com/dustin/go-humanize, SI units, one decimal below ten.
+ * Formats a size as etcdctl does, in SI units with one decimal below ten: `2.1 GB`, `25 kB`. Follows `Bytes` in
+ * https://github.com/dustin/go-humanize
  */
 export function humanizeBytes(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
@@ -51,7 +52,7 @@ function roundHalfToEven(value: number): number {
   return isHalf ? floor + (floor % 2) : Math.round(value);
 }
 
-/** The description of a system error, e.g. `permission denied`; the message of other errors. */
+/** Returns a short reason for an error: a system error's description (`permission denied`), or else its message. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { errno = 0, code } = error as NodeJS.ErrnoException;
@@ -59,7 +60,10 @@ export function reasonOf(error: unknown): string {
   return getSystemErrorMap().get(errno)?.[1] ?? error.message;
 }
 
-/** Converts system errors to an error for the user. Other errors are bugs, and returned unchanged. */
+/**
+ * Wraps a failed system call's error in an `ExternalError` for the user, whose message starts with `what`. Any other
+ * error is returned unchanged, so that bugs are not hidden.
+ */
 export function explainSystemError(what: string, error: unknown): unknown {
   if (error instanceof CdktfEtcdError || !(error instanceof Error) || !("syscall" in error)) return error;
 
@@ -75,7 +79,7 @@ const MAX_QUOTE_LENGTH = 80;
 /** Matches an unresolved CDKTF token anywhere in a string. */
 const REFERENCE = /[$#]\{TfToken\[/;
 
-/** Formats a value for `got …` in messages, and shortens long ones. */
+/** Formats an invalid value for an error message like `must be …, got <value>`. Long values are truncated. */
 export function quote(value: unknown): string {
   if (value === undefined) return "nothing";
   if (value === null) return "nothing (the key has no value)";
@@ -100,7 +104,10 @@ export function quote(value: unknown): string {
  */
 const UNSAFE_TEXT = /(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]|(?<=^[^\S\n]*):(?=:.*::)|#(?=#\w*\[)/gmu;
 
-/** Makes text that may come from other programs safe for terminals and logs. The meaning of JSON does not change. */
+/**
+ * Makes untrusted text safe for terminals and CI logs by escaping unsafe characters as `\uXXXX`. JSON text still parses
+ * to the same value.
+ */
 export function escapeText(text: string): string {
   return text.replace(
     UNSAFE_TEXT,
@@ -108,15 +115,18 @@ export function escapeText(text: string): string {
   );
 }
 
-/** Like {@link escapeText}, but for a part of a line: removes escape sequences and line feeds. */
+/**
+ * Makes untrusted text safe to print on one line: strips terminal escape sequences, and replaces line breaks with
+ * spaces.
+ */
 export function oneLine(text: string): string {
   const line = stripVTControlCharacters(text).replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu, " ");
   return escapeText(line.trim());
 }
 
 /**
- * Quotes an argument of a suggested command, if necessary. Text that printing would escape gets the `$'…'` form of bash
- * and zsh, so that the shell restores the original.
+ * Shell-quotes an argument, if necessary, for a command that the user may copy from a message. Characters that are
+ * unsafe to print are written as escapes in the `$'…'` syntax of bash and zsh, which the shell converts back.
  */
 export function quoteForShell(text: string): string {
   if (/^[\w./~+:@-]+$/.test(text)) return text;
@@ -124,7 +134,7 @@ export function quoteForShell(text: string): string {
   return escape(text) === text ? singleQuoted(text) : `$'${escape(text.replace(/[\\']/g, "\\$&"))}'`;
 }
 
-/** Quotes a word for a script in any POSIX shell. Inside single quotes, a shell only interprets the closing quote. */
+/** Wraps a word in single quotes and escapes any inside it, so that every POSIX shell takes it literally. */
 export function singleQuoted(word: string): string {
   return `'${word.replaceAll("'", "'\\''")}'`;
 }

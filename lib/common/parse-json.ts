@@ -1,7 +1,7 @@
 import { ExternalError, tryOrUndefined } from "./errors";
 
 /**
- * Parses JSON. The error names `origin`, and never quotes the text.
+ * Parses JSON. On failure, the error says where the text came from (`origin`), but omits the possibly secret text.
  *
  * @throws {ExternalError} if `text` is not JSON
  */

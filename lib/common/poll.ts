@@ -11,7 +11,7 @@ interface PollOptions {
  * Checks a condition until it holds. It is checked at least once, and once more at the deadline.
  *
  * @returns false if it timed out
- * @throws the signal's reason
+ * @throws the abort reason, if `signal` aborts
  */
 export async function pollUntil(
   condition: (waitedMs: number) => boolean | Promise<boolean>,

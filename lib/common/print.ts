@@ -12,15 +12,15 @@ export function printLine(line: string): void {
 let printedNotices: Set<string> | undefined;
 
 /**
- * Runs `work`, and prints each notice only once meanwhile. A command that connects several times would otherwise repeat
- * its warnings.
+ * Runs `work` while suppressing duplicate lines from {@link printNotice}. A command that connects several times would
+ * otherwise repeat its warnings.
  */
 export function withoutRepeatedNotices<T>(work: () => Promise<T>): Promise<T> {
   printedNotices = new Set();
   return work().finally(() => (printedNotices = undefined));
 }
 
-/** Prints to stderr, because scripts may parse or discard the output. */
+/** Prints a warning or status line to stderr, because scripts may parse or discard stdout. */
 export function printNotice(line: string): void {
   if (printedNotices?.has(line) === true) return;
   printedNotices?.add(line);
@@ -32,12 +32,12 @@ export function printWarning({ message, remedy }: { message: string; remedy?: st
   printNotice(`warning: ${message}${advice}`);
 }
 
-/** Prints a text with colors. The caller escapes its parts. */
+/** Prints text to stdout without escaping, so that its colors work. The caller must escape any untrusted parts. */
 export function printStyled(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/** Prints data to stdout: unchanged for programs, and escaped on a terminal. */
+/** Prints data to stdout: unchanged to a pipe or file, and with control characters escaped on a terminal. */
 export function printData(data: string): void {
   const isTerminal = (process.stdout.isTTY as boolean | undefined) === true;
   process.stdout.write(isTerminal ? escapeText(data) : data);

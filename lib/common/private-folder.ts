@@ -10,23 +10,26 @@ const OWNER_ONLY = 0o700;
 const WRITABLE_BY_OTHERS = 0o022;
 const STICKY = 0o1000;
 
-/** Creates a folder for programs and files that this package trusts. Only its owner can use it, even with umask 002. */
+/**
+ * Creates a folder that only its owner can access, even with umask 002, for binaries and files that this package
+ * trusts. An existing folder is checked with {@link protectFolder}.
+ */
 export function makePrivateFolder(path: string): void {
   mkdirSync(path, { recursive: true, mode: OWNER_ONLY });
   protectFolder(path);
   if (relative("", path).split(sep)[0] === STATE_FOLDER) ignoreInGit(STATE_FOLDER);
 }
 
-/** Keeps all files of a folder out of the user's repository. */
+/** Makes Git ignore everything in a folder by adding a `.gitignore`, unless the folder already has one. */
 export function ignoreInGit(folder: string): void {
   const file = join(folder, ".gitignore");
   if (!existsSync(file)) replaceFile(file, "*\n", 0o644);
 }
 
 /**
- * Makes an existing folder private if other users could change its content.
+ * Restricts the user's existing folder to mode 0700 if others can write to it. Sticky folders like /tmp are skipped.
  *
- * @throws {ExternalError} if it belongs to another user
+ * @throws {ExternalError} if it belongs to a different user, unless either user is root
  */
 export function protectFolder(path: string): void {
   const found = statSync(path, { throwIfNoEntry: false });

@@ -3,8 +3,8 @@ import { spawnSync } from "node:child_process";
 import { tryOrUndefined } from "./errors";
 
 /**
- * Returns the start time of a process, which identifies it together with its PID, because the system reuses PIDs.
- * Undefined if the process does not run or is a zombie.
+ * Returns the start time of a process; undefined if it is not running or is a zombie. The system reuses PIDs, so only
+ * the PID and the start time together identify a process.
  */
 export function startTimeOf(pid: number): string | undefined {
   return process.platform === "linux" ? startTimeFromProc(pid) : startTimeFromPs(pid);
@@ -35,13 +35,13 @@ function startTimeFromPs(pid: number): string | undefined {
   return match === null || match[1]!.startsWith("Z") ? undefined : match[2];
 }
 
-/** Reads a file in /proc; undefined for processes of other users, for those that have ended, and on other systems. */
+/** Reads a file in /proc; undefined if that fails, e.g. because the process has exited or the system is not Linux. */
 const readProc = (path: string): string | undefined =>
   tryOrUndefined(() => readFileSync(`/proc/${path}`, "utf8"));
 
 /**
- * Returns the etcd processes that run in subfolders of `parent`, even if their records were deleted. It finds them only
- * on Linux.
+ * Returns the etcd processes whose working directory is under `parent`. It scans /proc, so it needs no saved PIDs, but
+ * works only on Linux.
  */
 export function memberProcesses(parent: string): { pid: number; startTime: string }[] {
   return (tryOrUndefined(() => readdirSync("/proc")) ?? []).map(Number).flatMap((pid) => {

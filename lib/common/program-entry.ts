@@ -2,7 +2,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { packageRoot } from "./package-root";
 
-/** Arguments for Node to run a program of this package: from the sources in a checkout, otherwise from the build. */
+/**
+ * Returns the `node` arguments that run this package's CDKTF app or its CLI. They point to the TypeScript source in a
+ * Git checkout, and otherwise to the build in `dist`.
+ */
 export function programEntry(program: "app" | "cdktf-etcd"): readonly string[] {
   const source = join(packageRoot(), "bin", `${program}.ts`);
   return existsSync(source)

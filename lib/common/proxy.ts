@@ -16,13 +16,14 @@ const LOOPBACK = ["localhost", "127.0.0.0/8", "::1"];
 const DEFAULT_PORTS: Readonly<Record<string, string>> = { "http:": "80", "https:": "443" };
 
 /**
- * The proxy for a URL, from the same variables as in curl: HTTP_PROXY, HTTPS_PROXY, ALL_PROXY and NO_PROXY, in lower or
- * upper case. The S3 client cannot use `EnvHttpProxyAgent` of undici 6, for which `amazonaws.com` in NO_PROXY would
- * also not match subdomains.
+ * Returns the HTTP proxy to use for a URL, if any. Like curl, it reads HTTP_PROXY, HTTPS_PROXY, ALL_PROXY and NO_PROXY,
+ * in lower or upper case.
  *
- * @throws {ExternalError} if the variable is not the URL of an HTTP proxy
+ * @throws {ExternalError} if the applicable variable is not the URL of an HTTP proxy
  */
 export function proxyFor(url: string | URL): Proxy | undefined {
+  // undici 6's `EnvHttpProxyAgent` cannot replace this function: the S3 client cannot use it, and it does not apply
+  // `amazonaws.com` in NO_PROXY to subdomains.
   const { protocol, hostname, port } = new URL(url);
   const [name, value] = variable(`${protocol.slice(0, -1)}_proxy`) ?? variable("all_proxy") ?? [];
   if (name === undefined || value === undefined) return undefined;
@@ -33,7 +34,7 @@ export function proxyFor(url: string | URL): Proxy | undefined {
   return isExempt ? undefined : parseProxy(name, value);
 }
 
-/** Name and value of an environment variable; undefined if it is unset or empty. */
+/** Returns the name and value of an environment variable, in lower or upper case; undefined if unset or empty. */
 function variable(name: string): readonly [string, string] | undefined {
   for (const spelling of [name, name.toUpperCase()]) {
     const value = process.env[spelling]?.trim() ?? "";

@@ -22,10 +22,10 @@ export function replaceFile(path: string, content: string | Buffer, mode?: numbe
   }
 }
 
-/** Matches the hidden file to which {@link replaceFile} writes first. */
+/** Matches the name of the temporary file that {@link replaceFile} writes and then renames. */
 export const STAGED = /^\..+\.[0-9a-f]{12}\.part$/;
 
-/** Makes a file, or the names in a folder, survive a power cut. */
+/** Calls fsync on a file or folder, so that its content or its entries survive a power cut. */
 export function flushToDisk(path: string): void {
   const descriptor = openSync(path, "r");
   try {

@@ -9,7 +9,7 @@ export function findOnPath(program: string): string[] {
   return [...new Set(files)].filter((file) => existsSync(file));
 }
 
-/** The result of a program. There is no exit code if it could not be started. */
+/** The result of running an external program. There is no exit code if it could not start or a signal killed it. */
 export interface ProgramResult {
   readonly exitCode: number | undefined;
   readonly stdout: string;
@@ -20,7 +20,7 @@ export interface ProgramResult {
 
 export interface RunOptions {
   readonly cwd?: string;
-  /** The complete environment, without inherited variables. @default - that of this process */
+  /** The program's complete environment; nothing is inherited if this is set. @default - this process's environment */
   readonly env?: NodeJS.ProcessEnv;
   /** Time after which the program is terminated. @default 600000 */
   readonly timeoutMs?: number;
@@ -72,7 +72,7 @@ const START_FAILURES: Readonly<Record<string, string>> = {
   ENOEXEC: "built for another architecture (exec format error)",
 };
 
-/** The last line of a program's output that is not empty. */
+/** Returns the last non-empty line of a program's output, trimmed. */
 export function lastLine(text: string): string | undefined {
   return text
     .split("\n")

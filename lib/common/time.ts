@@ -1,5 +1,6 @@
 /** Dates and durations, as messages show them. */
 
+/** One day in milliseconds. */
 export const DAY_MS = 24 * 60 * 60 * 1000;
 
 /** Formats the day in UTC: `2026-11-24`. */

@@ -5,19 +5,18 @@ import { TLSSocket, type ConnectionOptions, type SecureContext } from "node:tls"
 const MAX_REPLY_BYTES = 4096;
 
 /**
- * Matches Node's error codes for TLS alerts about a client certificate; etcd 3.4 sends 42 for all of them. RFC 8446,
- * 6.2.
+ * Matches Node's error codes for the TLS alerts with which a server rejects a client certificate (RFC 8446, 6.2). etcd
+ * 3.4 always sends alert 42, `bad_certificate`.
  */
 const ABOUT_CERTIFICATE =
   /^ERR_SSL_[\w/]+_ALERT_(?:BAD_CERTIFICATE|UNSUPPORTED_CERTIFICATE|CERTIFICATE_(?:REVOKED|EXPIRED|UNKNOWN|REQUIRED)|UNKNOWN_CA|ACCESS_DENIED)$/;
 
 /**
- * Returns a function that tells from an error code whether the server has rejected the client's certificate, or
- * requires one.
+ * Watches a TLS handshake. The returned function takes the code of a socket error, and reports whether the server
+ * rejected the client certificate or requires one.
  *
- * In TLS 1.2, the server does so during the handshake. If there is no certificate, the alert does not say why, and it
- * can get lost when the server closes the connection. But once the server has sent its own certificate, there is no
- * other reason.
+ * In TLS 1.2, the server's alert can be vague or get lost. So every handshake failure after the server has sent its own
+ * certificate counts as a rejection: no other cause is left at that point.
  */
 export function watchForRejection(socket: TLSSocket): (code: string | undefined) => boolean {
   let isServerDone = false;
@@ -28,8 +27,8 @@ export function watchForRejection(socket: TLSSocket): (code: string | undefined)
 }
 
 /**
- * The outcome of `GET /version`. `silent`: the request timed out. `closed`: the connection ended earlier, without an
- * HTTP response.
+ * The outcome of `GET /version`. `etcd`: the server is etcd. `other`: an HTTP server that is not etcd. `silent`: the
+ * request timed out. `closed`: the connection failed or ended without an HTTP response.
  */
 export type VersionReply = "etcd" | "other" | "silent" | "closed";
 
@@ -41,8 +40,9 @@ export interface VersionOptions {
 }
 
 /**
- * Sends `GET /version`. etcd responds on its client and peer ports, even without a quorum. Does not verify the server's
- * certificate. A server that rejects the client's certificate, or requires one, is assumed to be etcd.
+ * Checks whether the server at an address is etcd, by sending `GET /version`. etcd responds on its client and peer
+ * ports, even without a quorum. Does not verify the server's certificate. A server that rejects the client's
+ * certificate, or requires one, is assumed to be etcd.
  */
 export function getVersion(
   { host, port }: { readonly host: string; readonly port: number },

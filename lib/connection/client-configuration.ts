@@ -7,7 +7,7 @@ import { etcdctlVariables } from "./etcdctl-environment";
 
 /** Endpoints and credentials for an application or etcdctl. */
 export interface ClientConfiguration {
-  /** Name of the deployed cluster. @default - unknown, because the endpoints were given */
+  /** Name of the deployed cluster. @default - unknown, because the user passed `--endpoints` */
   readonly clusterName?: string | undefined;
   /** Client URLs of all members. */
   readonly endpoints: readonly string[];
@@ -20,7 +20,7 @@ export interface ClientConfiguration {
   };
   /**
    * Name of a user who logs in with a password. The password is not included.
-   * @default - the user of the certificate
+   * @default - the client certificate's common name is the user
    */
   readonly user?: string;
 }

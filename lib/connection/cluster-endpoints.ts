@@ -15,8 +15,8 @@ import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 
 /**
- * Returns the endpoints and certificates of the deployed cluster, and what `verify` expects of it. The expectation
- * includes `auth` if the definition is valid and describes the same cluster.
+ * Returns the endpoints and TLS files of the deployed cluster, based on its Terraform outputs. The result includes the
+ * expected state that `verify` checks: members, etcd release and, if a matching definition is available, `auth`.
  */
 export async function fromDeploy(options: EndpointOptions): Promise<Omit<ResolvedEndpoints, "user">> {
   const outputs = await deployedOutputs(options);
@@ -51,7 +51,10 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
   };
 }
 
-/** The release that members must run. For the default, which changes with this package, only its minor version. */
+/**
+ * Returns the etcd version that `verify` expects the members to run. If the definition pins no release, this is only
+ * the minor version, e.g. `3.6`, because the default release changes with updates of this package.
+ */
 function expectedRelease({ release, isDefaultRelease }: ClusterOutputs): string | undefined {
   const isMinorOnly = isDefaultRelease === true && release !== undefined && RELEASE.test(release);
   return isMinorOnly ? minorVersion(release) : release;
@@ -81,7 +84,10 @@ function pkiFacts(
   return { hasManagedPki: true, gatewayClient };
 }
 
-/** Returns advice on how to replace invalid certificates, or undefined if `pki` did not issue them. */
+/**
+ * Returns advice on how to replace invalid certificates, or undefined if the cluster does not use certificates from
+ * `cdktf-etcd pki`.
+ */
 function certificateRemedies(
   { target, tls }: Cluster,
   client: TlsOptions | undefined,

@@ -25,8 +25,8 @@ export interface ConnectionOptions extends EndpointOptions {
 }
 
 /**
- * Resolves endpoints and credentials. With `--via`, or if the members can only be reached through AWS Session Manager,
- * opens tunnels and closes them when `use` has settled.
+ * Resolves the cluster's endpoints and credentials, and calls `use` with them. With `--via`, or if no member is
+ * directly reachable, keeps SSH or Session Manager tunnels open until `use` has settled.
  *
  * @param use gets the Terraform outputs if the endpoints are from a deployed cluster
  * @throws {UsageError} for invalid or conflicting options
@@ -59,8 +59,8 @@ export async function withEndpoints<T>(
 }
 
 /**
- * Opens tunnels if `--via` asks for them, or if the target has them and no member can be reached directly. The caller
- * must close them.
+ * Opens SSH or Session Manager tunnels to a deployed cluster, if `--via` is given or no member is directly reachable.
+ * Returns undefined if no tunnels are needed or available. The caller must close the tunnels.
  */
 export async function tunnelsIfNeeded(
   via: string | undefined,
@@ -80,7 +80,7 @@ export async function tunnelsIfNeeded(
   return route?.(outputs, { isForced: via !== undefined, connection, signal });
 }
 
-/** Connects to all members, for requests that any of them can serve, and disconnects when `use` has settled. */
+/** Calls `use` with an etcd client for all members of the cluster, and disconnects when `use` has settled. */
 export function withMembers<T>(
   options: ConnectionOptions,
   signal: AbortSignal,
@@ -108,8 +108,8 @@ export function clientOptions(connection: ClusterConnection): ClusterClientOptio
 }
 
 /**
- * Returns the error with a more precise cause and remedy, e.g. for a denied request, a rejected certificate, a wrong
- * port or stopped members. Other errors are returned unchanged.
+ * Takes the error of a failed etcd request, and returns an error with a more precise cause and remedy, e.g. for a
+ * denied request, a rejected certificate, a wrong port or stopped members. Returns `error` if there is nothing to add.
  */
 export async function explainFailure(
   error: unknown,
@@ -138,12 +138,12 @@ export async function explainFailure(
   return GUESSED.test(error.kind) ? withDiagnosis(error, connection) : error;
 }
 
-/** Matches the kinds of problems whose cause a client can only guess. */
+/** Matches the kinds of connection errors, such as TLS failures, whose exact cause needs a probe of the endpoints. */
 const GUESSED = /certificate|^(?:tls|not-etcd|speaks-tls|speaks-plain-text|disconnected)$/;
 
 /**
- * Probes the endpoints with `status`, and returns its more precise error, which can name a rejected certificate and its
- * CA. Returns `error` if the probe finds no such cause.
+ * Probes the endpoints to find the exact cause of a connection error, e.g. which certificate was rejected. Returns a
+ * new error with that cause, or `error` if the probe finds none.
  */
 async function withDiagnosis(error: EndpointProblem, connection: ClusterConnection): Promise<unknown> {
   const rows = await status(connection);

@@ -7,13 +7,13 @@ import type { EndpointOptions } from "./endpoint-options";
 
 interface Client {
   readonly tls: TlsOptions | undefined;
-  /** The etcd user, as `name` or `name:password`. @default - the user of the certificate */
+  /** The etcd user, as `name` or `name:password`. @default - the client certificate's common name */
   readonly user: string | undefined;
 }
 
 /**
- * Explains a "permission denied" error: names the user, and the command that lists the user's permissions. If the
- * operator itself lacks the role `root`, it cannot run that command, so the remedy shows how to grant the role.
+ * Returns the message and remedy for etcd's "permission denied" error. The remedy shows how to list the denied user's
+ * permissions. For `operator`, the admin user of this CLI, it shows how to grant the missing role `root` instead.
  */
 export function explainDenied(options: EndpointOptions, { tls, user }: Client): Diagnostic {
   const name = user?.replace(/:.*/s, "") ?? commonNameOf(tls) ?? "";
@@ -42,8 +42,8 @@ export function explainDenied(options: EndpointOptions, { tls, user }: Client): 
 }
 
 /**
- * Returns the shell commands that grant the role root to the operator. They need no password: the user root always
- * exists, and a certificate with its name logs in as it.
+ * Returns the shell commands that grant the role `root` to `operator`, the etcd user of this CLI. The commands need no
+ * password: they issue a client certificate for the user `root`, which always exists, and log in with it.
  */
 export function grantRootToOperator(userExists = false): string[] {
   const etcdctl = commandFor("etcdctl", { ...AS_OPERATOR, client: "root" });

@@ -11,12 +11,12 @@ import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 export interface DeployedOptions extends DefinitionOptions {
   /** File with the Terraform outputs. @default - they are read from the state of the cluster in the definition */
   readonly outputsFile?: string | undefined;
-  /** The outputs, if the caller has already read them. */
+  /** The cluster's Terraform outputs, if the caller has already read them. */
   readonly deployed?: ClusterOutputs | undefined;
 }
 
 /**
- * Reads the outputs of the deployed stack.
+ * Returns the Terraform outputs of the deployed cluster.
  *
  * @throws {ExternalError} if nothing is deployed, or its state cannot be read
  * @throws {DefinitionError} if the definition is invalid

@@ -13,7 +13,8 @@ import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 import { etcdctlVariables, type EtcdctlVariables } from "./etcdctl-environment";
 
 /**
- * Takes the endpoints from the options, else from etcdctl's environment variables, else from the deployed cluster.
+ * Returns the endpoints and credentials to connect with. Endpoints come from `--endpoints`, else from ETCDCTL_ENDPOINTS
+ * (unless a cluster is selected explicitly), else from the deployed cluster's Terraform outputs.
  *
  * Certificates from etcdctl's variables are not used for a deployed cluster, which has its own.
  *
@@ -96,7 +97,7 @@ const VIA = TARGETS.flatMap((target) => TRAITS[target].via ?? []);
 /**
  * Checks that the options for endpoints can be combined.
  *
- * @throws {UsageError} if the options select several sources of endpoints, or an unknown one
+ * @throws {UsageError} if `--via` is invalid, or `--endpoints` is combined with an option for a deployed cluster
  */
 function checkConflicts({ endpoints, outputsFile, via, client }: EndpointOptions): void {
   if (via !== undefined) oneOf("--via", via, VIA);
@@ -116,7 +117,10 @@ function checkConflicts({ endpoints, outputsFile, via, client }: EndpointOptions
   }
 }
 
-/** Whether our own options or variables select a cluster. They take precedence over etcdctl's variables. */
+/**
+ * Whether the user has selected a cluster with a cdktf-etcd option or variable, such as `--cluster` or
+ * CDKTF_ETCD_CLUSTER. If so, ETCDCTL_ENDPOINTS is ignored.
+ */
 function selectsCluster(options: EndpointOptions): boolean {
   const variables = ["CDKTF_ETCD_CLUSTER", OUTPUTS_VARIABLE].map((name) => process.env[name]);
   return hasClusterOption(options) || variables.some((value) => value !== undefined && value !== "");
@@ -131,8 +135,8 @@ function hasClusterOption(options: EndpointOptions): boolean {
  * Prints a notice if ETCDCTL_* variables are set but ignored for the deployed cluster. Prints nothing if an option
  * selects the cluster.
  *
- * @param hasTls whether the cluster uses TLS. Otherwise, it has no certificate that names the user, so `ETCDCTL_USER`
- * is used.
+ * @param hasTls whether the cluster uses TLS. Without TLS, ETCDCTL_USER is not ignored, because no client certificate
+ * identifies the user.
  */
 function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, hasTls: boolean): void {
   if (hasClusterOption(options)) return;

@@ -8,7 +8,7 @@ const FALSE = ["0", "f", "F", "FALSE", "false", "False"];
 export type EtcdctlVariables = ReturnType<typeof etcdctlVariables>;
 
 /**
- * Reads etcdctl's environment variables. Ignores empty ones, and those that do not apply here.
+ * Reads the ETCDCTL_* environment variables that concern the connection. Empty ones count as unset.
  *
  * @throws {UsageError} if they turn off the verification of certificates
  * @see https://github.com/etcd-io/etcd/blob/main/etcdctl/README.md#configuration-flags

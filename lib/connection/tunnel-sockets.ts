@@ -11,7 +11,7 @@ import type { Tunnels } from "../targets/deployed";
 /** Maximum length of a Unix socket's path on macOS, which has the lowest limit. */
 const MAX_SOCKET_PATH_BYTES = 103;
 
-/** Unix sockets that lead to the members. */
+/** Local Unix sockets that forward etcdctl's connections to the members, through SSH or Session Manager tunnels. */
 export interface TunnelSockets {
   /** URLs of the sockets, for etcdctl. */
   readonly endpoints: readonly string[];
@@ -19,9 +19,10 @@ export interface TunnelSockets {
 }
 
 /**
- * Opens a Unix socket for each working tunnel, named after the member's host, so that etcdctl can use the tunnels.
- * etcdctl checks a member's certificate against the host in the URL, and has no flag for a different name. For a Unix
- * socket, it checks the file name instead: see `translateEndpoint` in
+ * Opens a local Unix socket for each working tunnel to a member, so that etcdctl can connect through the tunnels.
+ *
+ * With a tunnel's port on localhost, TLS would fail: etcdctl checks the certificate against the host in the URL. For a
+ * Unix socket it checks the file name, so each socket is named after the member's host. See `translateEndpoint` in
  * https://github.com/etcd-io/etcd/blob/v3.6.17/client/v3/internal/endpoint/endpoint.go
  *
  * @throws {ExternalError} if no tunnel is open

@@ -17,8 +17,8 @@ export function tagsOf(resource: EbsVolume | Instance): Record<string, string> {
 }
 
 /**
- * Removes the tags that a user's aspect adds to an element. Using `addOverride` for this would add lines to the stack's
- * metadata.
+ * Keeps a resource or data source free of tags, by removing those that a user's CDKTF aspect adds. This avoids
+ * `addOverride`, which would clutter the metadata in the synthesized JSON.
  */
 export function keepUntagged(element: TerraformElement & { resetTags?: () => void }): void {
   const overrides = valueAt(element, ["rawOverrides"]) as { tags?: unknown };
@@ -27,8 +27,8 @@ export function keepUntagged(element: TerraformElement & { resetTags?: () => voi
 }
 
 /**
- * Copies the tags of the data volume to `volume_tags`, except for `Name`. The provider applies `volume_tags` to all
- * attached volumes, and would remove any other tag from the data volume.
+ * Copies the data volume's tags, except `Name`, to the instance's `volume_tags`. The AWS provider applies `volume_tags`
+ * to all attached volumes, so the data volume would lose each tag that is missing there.
  *
  * @param volume must have been created before the instance, so that aspects visit it first
  */

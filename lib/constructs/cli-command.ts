@@ -11,10 +11,10 @@ const PLAIN_WORD = /^[A-Za-z0-9@%+=:,./_-]+$/;
  * Returns a provisioner that runs this package's CLI. All paths are relative, so that the synthesized JSON is the same
  * in every checkout.
  *
- * The command is plain text. It must not refer to values in Terraform's state: everyone who can change the state could
- * run shell commands.
+ * `args` must be literal text, without references to Terraform's state. Otherwise, anyone who can change the state
+ * could inject shell commands.
  *
- * @param input values for the command, by environment variable. They are written as JSON. @default {}
+ * @param input environment variables for the command. Each value is encoded as JSON. @default {}
  */
 export function cliCommand(
   scope: Construct,
@@ -45,8 +45,8 @@ export function projectFolder(scope: Construct): string {
 }
 
 /**
- * Returns {@link projectFolder} without escaping, for places where Terraform does not evaluate expressions, such as the
- * configuration of a backend.
+ * Returns the relative path from the synthesized stack's folder to the project's folder, without Terraform escaping.
+ * Use it where Terraform does not evaluate expressions, such as the configuration of a backend.
  */
 export function unescapedProjectFolder(scope: Construct): string {
   const stack = TerraformStack.of(scope);

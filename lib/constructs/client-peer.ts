@@ -24,7 +24,10 @@ export type Peer =
   | { readonly referencedSecurityGroupId: string }
   | { readonly prefixListId: string };
 
-/** The kinds of {@link ClientPeer}. `pattern` recognizes a kind by its value or its Terraform expression. */
+/**
+ * The kinds of sources that `allowFrom` accepts: security group, prefix list and IPv4 range. `pattern` recognizes the
+ * kind from a literal value or a Terraform reference.
+ */
 const KINDS = [
   {
     key: "securityGroupId",
@@ -51,7 +54,7 @@ const PORTS = {
 } as const;
 
 /**
- * Validates a {@link ClientPeer}, and converts it to the source of a security group rule.
+ * Validates the argument of `allowFrom` or `allowMetricsFrom`, and returns it as a security group rule's source.
  *
  * @throws {UsageError} if the peer is invalid, or wider than a /8
  */

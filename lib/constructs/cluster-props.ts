@@ -53,7 +53,7 @@ export interface EtcdClusterProps
   readonly aws?: AwsProps | undefined;
 }
 
-/** The key `etcd` of `cluster.yaml`, without what has no effect on AWS. */
+/** The `etcd` section of `cluster.yaml` as construct props, without the keys that have no effect on AWS. */
 export interface EtcdProps extends Omit<
   EtcdDefinition,
   "backup" | "clientPort" | "peerPort" | "listenOnAllInterfaces" | "dataDir"
@@ -62,19 +62,19 @@ export interface EtcdProps extends Omit<
   readonly backup?: false | undefined;
 }
 
-/** The key `aws` of `cluster.yaml`. The state belongs to the stack, so it is omitted. */
+/** The `aws` section of `cluster.yaml` as construct props. It has no `state`, because your stack sets the backend. */
 export interface AwsProps extends Omit<AwsDefinition, "region" | "state"> {
   /** AWS region, e.g. `eu-central-1`. It must be the provider's region. @default - the provider's region */
   readonly region?: string | undefined;
 }
 
-/** Alternative props with a validated cluster, e.g. from a file. */
+/** Props of {@link EtcdCluster} for a definition that is already validated, e.g. one parsed from `cluster.yaml`. */
 export interface ValidatedClusterProps extends DeployProps {
   /** The result of `defineCluster` or `parseCluster`. */
   readonly cluster: AwsCluster;
 }
 
-/** Keys of `cluster.yaml` that the props do not have. */
+/** Keys of `cluster.yaml` that the `EtcdCluster` construct does not accept as props. */
 export const OMITTED_KEYS = [
   "target",
   "local",
@@ -119,7 +119,10 @@ export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedC
   throw definitionError(issues);
 }
 
-/** Validates a definition with the provider's region, and adds its errors to `issues`. */
+/**
+ * Validates the construct's props as a cluster definition, returns the resulting cluster, and appends errors to
+ * `issues`. `aws.region` defaults to the provider's region.
+ */
 function define(
   scope: Construct,
   { aws = {}, ...definition }: EtcdClusterProps,
@@ -177,8 +180,8 @@ function forProps(issue: PlacedIssue, input: unknown): PlacedIssue {
 }
 
 /**
- * Makes all resources in a scope depend on `dependsOn`, including those that are added later. Terraform would read a
- * data source with `depends_on` only during the deploy, which is too late for the checks in deployed-members.ts.
+ * Makes all resources in a scope depend on `dependsOn`, including resources that are added later. Data sources are left
+ * out: `depends_on` would defer them until apply, but the checks in deployed-members.ts need them during the plan.
  */
 export function addDependencies(scope: Construct, dependsOn: DeployProps["dependsOn"] = []): void {
   if (dependsOn.length === 0) return;

@@ -276,7 +276,9 @@ export class EtcdCluster extends Construct {
     return members;
   }
 
-  /** Makes each plan compare the planned instances with the deployed ones. */
+  /**
+   * Adds the plan checks that cover all members, e.g. for parallel replacements, certificates and outdated instances.
+   */
   private addMemberChecks(deployed: DeployedMembers): void {
     const instances = [...this.instances.values()].map(({ instance }) => instance);
     deployed.addParallelReplacementCheck(instances);

@@ -11,7 +11,7 @@ import { unescapedProjectFolder } from "./cli-command";
 /** Construct ID of the cluster. */
 export const CLUSTER_ID = "cluster";
 
-/** Scopes that are omitted from resource names. */
+/** Prefixes of construct paths that are left out of Terraform resource names, to keep the names short. */
 const OMITTED_SCOPES = [[CLUSTER_ID, "members"], [CLUSTER_ID]];
 
 /** A valid Terraform name. https://developer.hashicorp.com/terraform/language/syntax/configuration#identifiers */
@@ -19,7 +19,10 @@ const IDENTIFIER = /^[A-Za-z_][A-Za-z0-9_-]*$/;
 
 type BlocksByType = Record<string, Record<string, { "//"?: unknown }>>;
 
-/** The stack of a cluster on one target, with its own state and short resource names. */
+/**
+ * Base class of the Terraform stacks that deploy a `cluster.yaml`. Configures the state backend, and gives resources
+ * short names without CDKTF's hash.
+ */
 export abstract class EtcdStack extends TerraformStack {
   constructor(scope: Construct, cluster: Cluster) {
     super(scope, stackId(cluster));
@@ -27,8 +30,8 @@ export abstract class EtcdStack extends TerraformStack {
   }
 
   /**
-   * Sets Terraform's `required_version` in a separate `versions.tf`. checkov cannot parse a JSON file with that
-   * setting, and then finds nothing.
+   * Sets Terraform's `required_version` in a separate `versions.tf`. With that setting in the synthesized JSON, the
+   * security scanner checkov would fail to parse the stack, and report no findings.
    */
   protected requireTerraform(versions: string): void {
     afterSynthesis(this, (folder) =>
@@ -41,7 +44,10 @@ export abstract class EtcdStack extends TerraformStack {
     // Nothing to prepare.
   }
 
-  /** Omits CDKTF's six lines with the construct path of each block. In this stack, the block's name is its path. */
+  /**
+   * Returns the stack's JSON without the `//` metadata that CDKTF adds to each resource and data source. The metadata
+   * only repeats the construct path, which the block's name already shows.
+   */
   override toTerraform(): unknown {
     const json = super.toTerraform() as Partial<Record<"resource" | "data", BlocksByType>>;
     for (const blocks of [json.resource, json.data].flatMap((byType) => Object.values(byType ?? {}))) {
@@ -68,7 +74,10 @@ export abstract class EtcdStack extends TerraformStack {
   }
 }
 
-/** Returns the value of `--stack` for suggested commands, or undefined in the stack of a `cluster.yaml`. */
+/**
+ * Returns the folder of the user's own CDKTF stack, which commands suggested in messages need as `--stack`. Returns
+ * undefined if the stack was generated from a `cluster.yaml`.
+ */
 export function stackOption(scope: Construct): string | undefined {
   const stack = TerraformStack.of(scope);
   return stack instanceof EtcdStack ? undefined : `cdktf.out/stacks/${stack.node.id}`;
@@ -89,9 +98,10 @@ export function afterSynthesis(stack: TerraformStack, write: (folder: string) =>
 }
 
 /**
- * Adds the Terraform outputs. Each is one line, so that the result of the post-deploy check stays on the screen.
+ * Adds the cluster's Terraform outputs. Each prints as one line, so that they do not push the result of the post-deploy
+ * health check off the screen.
  *
- * @returns the output that the commands read
+ * @returns the output with the cluster data that the cdktf-etcd CLI reads
  */
 export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterOutputs): TerraformOutput {
   const { name, members, aws } = outputs;

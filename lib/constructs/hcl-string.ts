@@ -25,23 +25,28 @@ export function addExpressionLocal(scope: Construct, id: string, expression: str
   return addLocal(scope, id, `\${${expression}}`);
 }
 
-/** Adds a Terraform local for a list of expressions, and returns its address. Each gets its own line in the JSON. */
+/**
+ * Adds a Terraform local whose value is a list of expressions, and returns its address, `local.NAME`. Each expression
+ * gets its own line in the synthesized JSON.
+ */
 export function addListLocal(scope: Construct, id: string, expressions: readonly string[]): string {
   const templates = expressions.map((expression) => `\${${expression}}`);
   return addLocal(scope, id, templates);
 }
 
 /**
- * Replaces tokens with their Terraform text, which is the same for each reference to an attribute, and in each run.
+ * Replaces the CDKTF tokens in a value with the Terraform expressions that they stand for. Unlike tokens, the
+ * expressions are stable, so they can be compared and hashed.
  *
- * @param preparing distinguishes resources with the same address in different stacks
+ * @param preparing resolve cross-stack references too, so that resources with the same address in different stacks get
+ * different expressions
  */
 export function resolveTokens<T>(scope: Construct, value: T, preparing = false): T {
   const resolver = new DefaultTokenResolver(new StringConcat());
   return (Tokenization.resolve(value, { scope, resolver, preparing }) as T | undefined) ?? value;
 }
 
-/** A Terraform local with the lines of a text. */
+/** A Terraform local that holds a multi-line text as a list of lines. The text is produced at synthesis. */
 class Lines extends TerraformLocal {
   constructor(
     scope: Construct,
@@ -57,9 +62,10 @@ class Lines extends TerraformLocal {
 }
 
 /**
- * Adds a text to the stack as a list of lines, so that a diff of the synthesized JSON shows which lines have changed.
+ * Adds a Terraform local that holds a text as a list of lines, so that a diff of the synthesized JSON shows which lines
+ * have changed.
  *
- * @param text called at synthesis. Unlike a `Lazy` value, it can throw an error whose message CDKTF does not change.
+ * @param text returns the text at synthesis. It is not a `Lazy` value, because CDKTF would reword its errors.
  * @returns the Terraform expression that joins the lines
  */
 export function addLinesLocal(scope: Construct, id: string, text: () => string): string {

@@ -35,11 +35,14 @@ interface InstanceSettingsProps {
   readonly instance: Instance;
   /** Terraform expression for the user data of a new instance. */
   readonly userData: string;
-  /** Returns the cluster with all additions to cloud-init. */
+  /** Returns the cluster's definition, including everything that `EtcdCluster.addCloudInit` has added. */
   readonly finalCluster: () => AwsCluster;
 }
 
-/** Attributes whose changes Terraform ignores, because it would stop or replace all members at the same time. */
+/**
+ * The `ignore_changes` entries of each member's EC2 instance. Without them, a new AMI or instance type would make
+ * Terraform stop or replace all members at the same time.
+ */
 export const IGNORED_CHANGES = [
   "ami",
   "user_data",
@@ -49,17 +52,17 @@ export const IGNORED_CHANGES = [
 ];
 
 /**
- * Compares a member's instance with the definition, for the settings that only a new instance can change. Settings are
- * named by their keys in the definition.
+ * Terraform locals that show where a member's EC2 instance differs from the definition. They cover the settings that
+ * are only applied by replacing the instance, named by their keys in the definition, e.g. `aws.instanceType`.
  *
  * AMIs are only compared if the definition has one. The default is the latest AMI, which changes every few days.
  */
 export class InstanceSettings extends Construct {
   /** Terraform expression for the settings of the existing instance. */
   readonly actual: string;
-  /** Terraform expression for the settings of a new instance. */
+  /** Terraform expression for the settings in the definition, which a replacement instance would get. */
   readonly defined: string;
-  /** Terraform expression for a text that names the differences; empty if there are none. */
+  /** Terraform expression for a text that lists where the instance differs from the definition; empty if nowhere. */
   readonly differences: string;
 
   constructor(

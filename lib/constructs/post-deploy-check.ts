@@ -14,9 +14,9 @@ import { authTrigger, TerraformData } from "./terraform-data";
  * Runs `cdktf-etcd verify` at the end of each deploy that creates, changes or deletes a resource in `parent`, including
  * resources that are added later.
  *
- * Terraform postpones reading a data source if the plan changes a resource in its `depends_on`. Its value is then
- * unknown, which replaces the check. With references to the resources instead, the plan would report each harmless
- * difference in them, such as `tags = {}`, as a change outside of Terraform.
+ * The trigger is a data source with all these resources in `depends_on`. If one changes, the data source is unknown
+ * during the plan, so Terraform replaces the resource that runs `verify`. Direct references as triggers would make
+ * plans report harmless drift, such as `tags = {}`.
  * @see https://developer.hashicorp.com/terraform/language/data-sources#dependencies
  */
 export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outputs: ClusterOutputs): void {

@@ -4,7 +4,7 @@ import { valueAt } from "../cluster/schema-issues";
 import { stackOption } from "./etcd-stack";
 
 /**
- * Releases of the AWS provider that plan a change of the bucket's encryption again after each deploy.
+ * Releases of the AWS provider that are excluded because they show a perpetual diff for the bucket's encryption.
  *
  * @see https://github.com/hashicorp/terraform-provider-aws/issues/47320
  */
@@ -40,8 +40,8 @@ const WITHOUT_EMPTY_PLANS = [
 const CORRUPTS_REQUESTS = "6.57.0";
 
 /**
- * Exclusive upper bound for the version of the AWS provider. Without this bound, a first deploy would use a release of
- * the same day, which nobody has tried. Before you raise it, look for regressions in the provider's
+ * Exclusive upper bound for the version of the AWS provider. Without this bound, a first deploy could pick a release
+ * that is too new to have been tested. Before you raise it, look for regressions in the provider's
  * [issues](https://github.com/hashicorp/terraform-provider-aws/issues?q=label%3Aregression).
  */
 const FIRST_UNKNOWN_RELEASE = "6.67.0";
@@ -54,8 +54,8 @@ const AWS_PROVIDER_VERSIONS = [
 ].join(", ");
 
 /**
- * Requires a supported version of the AWS provider, unless the user has set one with `addOverride`, before or after
- * this call.
+ * Sets the stack's version constraint for the AWS provider to the supported range. A version that the user sets with
+ * `addOverride`, before or after this call, is kept.
  */
 export function requireProviderVersion(scope: Construct): void {
   const stack = TerraformStack.of(scope);
@@ -77,7 +77,10 @@ export function requireProviderVersion(scope: Construct): void {
   });
 }
 
-/** Reports that the provider version of the user's own stack was replaced. That stack may already have a lock file. */
+/**
+ * Adds a notice to the user's own CDKTF stack that `EtcdCluster` has overridden its AWS provider version. An existing
+ * lock file may then need `terraform init -upgrade`.
+ */
 function reportReplacedVersion(scope: Construct): void {
   const folder = stackOption(scope);
   if (folder === undefined) return;
@@ -88,8 +91,8 @@ function reportReplacedVersion(scope: Construct): void {
 }
 
 /**
- * Whether a version constraint selects a provider release that is too old or broken. Understands only `X.Y.Z`,
- * `= X.Y.Z`, `~> X.Y.Z` and `~> X.Y`, which allows all later minor versions.
+ * Whether a version constraint selects a provider release that is too old or broken. Returns false for any form other
+ * than `X.Y.Z` or `X.Y`, optionally after `=` or `~>`.
  */
 function isKnownToFail(constraint: string): boolean {
   const [, operator, major, minor, patch] = /^(=|~>)? *(\d+)\.(\d+)(\.\d+)?$/.exec(constraint.trim()) ?? [];

@@ -10,9 +10,8 @@ import type { Construct } from "constructs";
 import { DefinitionError } from "../common/errors";
 
 /**
- * Makes the AWS resources and data sources in a scope use a provider, including those that are added later. Synthesis
- * fails if the provider is for another region. If its region is only known during the plan, {@link ZoneChecks} checks
- * it.
+ * Sets `provider` on the AWS resources and data sources in a scope, including those that are added later. Synthesis
+ * fails if the provider's region is not `region`. A region that only Terraform knows is checked by {@link ZoneChecks}.
  *
  * @param provider undefined for the default provider of the stack
  * @throws {DefinitionError} if `provider` is not an AWS provider of the stack

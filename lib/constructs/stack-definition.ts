@@ -13,10 +13,10 @@ import { resolveTokens } from "./hcl-string";
 const definitionsOf = new WeakMap<TerraformStack, (() => StackContent["clusters"][number])[]>();
 
 /**
- * After synthesis, writes the definition and the cloud-init of a cluster to the stack's folder, together with those of
- * the other clusters.
+ * Writes a cluster's definition and its members' user data to the stack's folder after synthesis. Commands with
+ * `--stack` read the definition from there. All clusters of a stack share one definition file.
  *
- * @param clients names from `grantClient`. The list can grow until synthesis.
+ * @param clients client names passed to `EtcdCluster.grantClient`. The list can grow until synthesis.
  */
 export function writeDefinition(
   scope: Construct & { readonly cluster: AwsCluster },

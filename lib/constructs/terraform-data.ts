@@ -13,8 +13,8 @@ interface TerraformDataProps extends Pick<
 /**
  * Terraform's built-in `terraform_data`.
  *
- * CDKTF's `DataResource` would run `terraform version` at each synthesis. `required_version` in the stack has the same
- * effect.
+ * It replaces CDKTF's `DataResource`, which runs `terraform version` at each synthesis to check the version. The
+ * stack's `required_version` makes that check unnecessary.
  *
  * @see https://developer.hashicorp.com/terraform/language/resources/terraform-data
  */
@@ -35,8 +35,8 @@ export class TerraformData extends TerraformResource {
   }
 
   /**
-   * Rejects `cdktf synth --hcl`, whose output would lack the `check` blocks. This class does so because every cluster
-   * uses it.
+   * Rejects `cdktf synth --hcl`, whose output would lack the `check` blocks. The rejection is in this class because
+   * every cluster's stack contains a `terraform_data`.
    */
   override toHclTerraform(): never {
     throw new UsageError("cdktf-etcd does not support HCL output", { remedy: "omit --hcl" });
@@ -44,8 +44,8 @@ export class TerraformData extends TerraformResource {
 }
 
 /**
- * Returns a trigger that runs the post-deploy check again when `auth` changes. An edit of `auth` changes no resource,
- * but the deploy has to report that `roll` must follow.
+ * Returns a `triggers_replace` entry that runs the post-deploy check again when the definition's `auth` changes.
+ * Terraform does not apply `auth` itself, so the check has to remind the user to run `cdktf-etcd roll`.
  */
 export const authTrigger = ({ auth }: { readonly auth?: boolean | undefined }): Record<string, string> =>
   auth === undefined ? {} : { auth: String(auth) };

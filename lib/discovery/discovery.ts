@@ -8,43 +8,49 @@ import { byRevision } from "./instances";
 import type { Change, Finding, InstanceTable, InvalidEntry, Listing } from "./instances";
 import { emitSafely, Loop, type ReadyOptions } from "./loop";
 
-/** The last known entries. Before the first list, it is empty and stale. */
+/** The locally cached service instances, and whether they are up to date. Empty and stale until etcd is first read. */
 export interface Snapshot extends Listing {
-  /** Whether no member with a quorum has confirmed it within the call timeout plus 1 s. */
+  /**
+   * Whether the cached instances may be out of date: no etcd member with a quorum has confirmed them within the last
+   * `callTimeoutMs` plus 1 s.
+   */
   readonly isStale: boolean;
-  /** `Date.now()` of the last confirmation; `undefined` before the first. */
+  /**
+   * When etcd last confirmed that the cached instances are up to date, as `Date.now()`; `undefined` if it never has.
+   */
   readonly confirmedAt: number | undefined;
 }
 
-/** Events of a discovery. */
+/** Events that a {@link Discovery} emits while it watches service instances. */
 export interface DiscoveryEvents {
-  /**
-   * An instance was added, changed or removed. The first changes are an `added` for each instance of the first list.
-   */
+  /** A service instance was added, changed or removed. At the start, each existing instance is reported as `added`. */
   change: [Change];
-  /** An entry cannot be read. Each of its revisions is reported once. */
+  /** A key in etcd cannot be parsed as a service instance. Emitted once for each revision of that key. */
   invalid: [InvalidEntry];
   stale: [Snapshot];
-  /** The snapshot is up to date, for the first time or again. */
+  /** The cached service instances have become up to date, either at the start or after they were stale. */
   fresh: [Snapshot];
-  /** An attempt failed. It is retried automatically. */
+  /** Reading or watching the service instances in etcd failed. It is retried automatically. */
   problem: [EndpointProblem];
 }
 
-/** The current instances of a query, and their changes. It continues when members fail. */
+/**
+ * Watches the instances of one service, or of all services, in etcd. Caches them, emits their changes, and switches to
+ * a different etcd member if one fails.
+ */
 export class Discovery extends EventEmitter<DiscoveryEvents> {
   private readonly loop = new Loop();
   private readonly feed: Feed;
   private readonly readers = new Set<Readable>();
   private confirmedAt: number | undefined;
   /**
-   * When the snapshot becomes stale, by `performance.now()`; 0 after the event `stale`. The timer alone would be late
-   * if the process was suspended.
+   * The `performance.now()` time at which the cached instances become stale; 0 once `stale` was emitted. A timer alone
+   * would not be enough, because it fires late if the process was suspended.
    */
   private freshUntil = 0;
   private staleTimer: NodeJS.Timeout | undefined;
 
-  /** Starts to follow the instances. @internal Applications use `ServiceRegistry`. */
+  /** Starts to watch the service instances in etcd. @internal Applications use `ServiceRegistry`. */
   constructor(
     private readonly context: RegistryContext,
     private readonly table: InstanceTable,
@@ -57,14 +63,17 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
     void this.loop.run(CHECK_EVERY_MS, step, (problem) => this.emit("problem", problem));
   }
 
-  /** The last known entries. The arrays are never modified. They stay the same objects until an entry changes. */
+  /**
+   * The cached service instances, and whether they are stale. The arrays are immutable, and are only replaced when a
+   * key changes, so they can be compared with `===`.
+   */
   get snapshot(): Snapshot {
     const isStale = performance.now() >= this.freshUntil;
     return { ...this.table.listing, isStale, confirmedAt: this.confirmedAt };
   }
 
   /**
-   * Waits for the first list.
+   * Waits until the service instances have been read from etcd for the first time, and returns them.
    *
    * @throws EndpointProblem if the user, the permissions or the certificates have to be corrected
    * @throws ExternalError after `timeoutMs`, or once the discovery is closed
@@ -74,7 +83,10 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
     return this.snapshot;
   }
 
-  /** Yields an `added` for each current instance, then every change until `close()`. Unread changes stay in memory. */
+  /**
+   * Yields an `added` change for each current service instance, then every further change until `close()`. Changes are
+   * buffered without a limit until they are read.
+   */
   changes(): AsyncIterableIterator<Change> {
     const reader = new Readable({ objectMode: true, read: () => undefined });
     for (const instance of this.snapshot.instances.toSorted(byRevision)) {
@@ -85,7 +97,7 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
     return reader[Symbol.asyncIterator]() as AsyncIterableIterator<Change>;
   }
 
-  /** Ends the events, and the iterators of `changes()`. The snapshot keeps its entries, and is stale. */
+  /** Stops watching etcd, and ends the iterators of `changes()`. `snapshot` keeps its instances, but becomes stale. */
   close(): void {
     this.loop.stop(new ExternalError("the discovery is closed"));
     this.feed.close();

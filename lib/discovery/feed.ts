@@ -3,45 +3,45 @@ import type { ClusterClient, EndpointProblem, MemberClient, RawWatch, WatchReply
 import type { Finding, InstanceTable } from "./instances";
 
 export const CHECK_EVERY_MS = 500;
-/** Number of checks without events or a progress report after which a watch counts as hung. */
+/** Number of unanswered progress requests after which an etcd watch that delivers no events counts as hung. */
 const SILENT_CHECKS = 2;
 /**
- * Upper limit for the number of silent checks. The allowed number doubles with each hung watch in a row, because the
- * watch may only be slow to read the history.
+ * Upper limit for the number of progress requests that an etcd watch may leave unanswered. The allowance doubles each
+ * time a watch seems hung, because it may only be slow to catch up on old revisions.
  */
 const MAX_SILENT_CHECKS = 32;
 /**
- * Number of progress reports without an event, about 5 s, after which a watch may resume from the first of them. Early
- * 3.5 releases report progress before pending events, which they send every 100 ms
- * (https://github.com/etcd-io/etcd/issues/15220).
+ * Number of watch progress notifications to go back, about 5 s, when choosing the revision to resume a watch from.
+ * Resuming from the latest one could skip events: early etcd 3.5 releases report progress ahead of pending events,
+ * which they send every 100 ms (https://github.com/etcd-io/etcd/issues/15220).
  */
 const PROGRESS_REPORTS = 10;
 /**
- * Most revisions that a new watch catches up on; beyond that, the latest keys are listed. With values of 1 kB, etcd
- * reads this much history in about 50 ms.
+ * Maximum number of missed revisions that a resumed watch replays. If it is further behind, the current keys are read
+ * instead. With values of 1 kB, etcd reads this much history in about 50 ms.
  */
 const MAX_MISSED_REVISIONS = 10_000n;
 
 interface FeedListener {
   found(findings: readonly Finding[]): void;
-  /** Called when the table is known to have all changes up to the time `at`, by `performance.now()`. */
+  /** Called when the cached service instances are confirmed to be current as of `at`, a `performance.now()` time. */
   confirmed(at: number): void;
 }
 
 /**
- * Keeps a table of instances up to date: lists its keys, watches them on one member, and checks this member and the
- * watch.
+ * Keeps a cache of service instances in sync with etcd. Reads their keys, then watches them on one member, and switches
+ * to a different member if that member or the watch stops responding.
  */
 export class Feed {
   private member: MemberClient | undefined;
   private watch: RawWatch | undefined;
   /** Why the watch has ended. */
   private problem: EndpointProblem | undefined;
-  /** Revision and time of the oldest check that the watch has not caught up with. */
+  /** The cluster revision that the watch must reach to prove that it is up to date, and when that revision was read. */
   private awaited: { readonly revision: bigint; readonly at: number } | undefined;
   private silentChecks = 0;
   private allowedSilentChecks = SILENT_CHECKS;
-  /** Revisions of the latest progress reports since the table's last update, the oldest first. */
+  /** Revisions of the watch's recent progress notifications, oldest first. Cleared when the cache is updated. */
   private progress: bigint[] = [];
 
   constructor(
@@ -50,7 +50,11 @@ export class Feed {
     private readonly listener: FeedListener,
   ) {}
 
-  /** Starts the watch, moves it to a different member, or checks it. @throws EndpointProblem; the signal's reason */
+  /**
+   * Runs one periodic health check of the etcd watch. Starts the watch if there is none, and restarts it if a different
+   * member responds first, or if the cluster was restored.
+   * @throws EndpointProblem if a request or the watch fails; the signal's reason if it is aborted
+   */
   async check(signal: AbortSignal): Promise<void> {
     this.throwIfBroken();
 
@@ -96,8 +100,9 @@ export class Feed {
   }
 
   /**
-   * Where the next watch starts, or 0 for the latest revision. It must be recent: etcd reads the later history of all
-   * keys, and blocks writes meanwhile (`syncWatchers` in etcd's server/storage/mvcc/watchable_store.go).
+   * Returns the revision from which to resume the watch, or 0 to start from the latest one if too many were missed. A
+   * long replay is harmful, because etcd blocks writes while it reads the history of all keys (`syncWatchers` in etcd's
+   * server/storage/mvcc/watchable_store.go).
    */
   private resumeRevision(latest: bigint): bigint {
     if (latest - this.reached > MAX_MISSED_REVISIONS) return 0n;
@@ -106,8 +111,8 @@ export class Feed {
   }
 
   /**
-   * Closes the watch and throws if it has ended or hangs. The next check prefers a different member, even if reads
-   * still work.
+   * If the etcd watch has ended or hangs, closes it and throws the reason. Marks its member as unresponsive, even if
+   * reads still work, so that the next watch prefers a different member.
    */
   private throwIfBroken(): void {
     const isHung = this.silentChecks >= this.allowedSilentChecks;
@@ -122,8 +127,8 @@ export class Feed {
   }
 
   /**
-   * Lists the keys at a revision, or at the latest one for 0. At a revision that the watch has reached, the list only
-   * differs if events were still to come, or if the cluster was restored and has passed that revision again.
+   * Reads the service keys at `revision`, replaces the cache with them, and reports the differences to the listener.
+   * These reveal missed events or a restored cluster. Reads the latest revision if `revision` is 0 or compacted.
    */
   private async list(member: MemberClient, revision: bigint, signal: AbortSignal): Promise<void> {
     const request = { ...this.table.range, revision: String(revision) };

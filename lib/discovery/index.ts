@@ -1,5 +1,5 @@
 /// <reference types="node" preserve="true" />
-/** Registers services in etcd and finds them there. It is for applications, and loads neither Terraform nor CDKTF. */
+/** Entry point of the library with which applications register and discover services in etcd. Does not load CDKTF. */
 export { ServiceRegistry, type RegistryOptions } from "./registry";
 export type { RegisterOptions } from "./register-options";
 export type { Registration, RegistrationEvents, RegistrationState } from "./registration";

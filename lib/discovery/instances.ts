@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { prefixRange, type KeyRange, type KeyValue, type WatchEvent } from "../client";
 import { checkName, type Layout } from "./layouts";
 
-/** The name of one service, or all services. */
+/** Selects the services to discover: one by its name, or all with `{ all: true }`. */
 export type ServiceQuery = string | { readonly all: true };
 
 /** One running copy of a service, as registered in etcd. */
@@ -21,46 +21,51 @@ export interface ServiceInstance {
   readonly leaseId: string;
 }
 
-/** An entry that cannot be read. If it could be read before, its instance is `removed`. */
+/**
+ * An etcd key that cannot be parsed as a service instance. If the key was valid before, its instance is reported as
+ * `removed`.
+ */
 export interface InvalidEntry {
   readonly key: string;
-  /** Why it cannot be read, e.g. `the value is not JSON`. */
+  /** Why the key or its value is not a valid service instance, e.g. `the value is not JSON`. */
   readonly reason: string;
   readonly modRevision: bigint;
 }
 
-/** All entries at one revision, ordered by key. */
+/** The registered service instances and the unparsable keys at one etcd revision, each ordered by key. */
 export interface Listing {
   readonly instances: readonly ServiceInstance[];
   readonly invalid: readonly InvalidEntry[];
   readonly revision: bigint;
 }
 
-/** A change of one instance. Each is reported once, in the order of the revisions. */
+/** The addition, change or removal of a service instance. Each is reported once, in the order of etcd's revisions. */
 export interface Change {
   readonly type: "added" | "changed" | "removed";
   /** The instance after the change; if it was removed, its last state. */
   readonly instance: ServiceInstance;
   /** The instance before the change; only if it was `changed`. */
   readonly previous?: ServiceInstance | undefined;
-  /** Revision of the change, or of the list if `isFromList`. */
+  /** The etcd revision of the change. If `isFromList` is true, the revision at which all keys were read again. */
   readonly revision: bigint;
   /**
-   * Whether the change was found by comparing two lists, after a compaction, a restore or a long interruption. Changes
-   * in between are unknown.
+   * Whether the change was found by reading all keys again, instead of by a watch event. This happens after a
+   * compaction, a restore or a long interruption, and intermediate changes may have been missed.
    */
   readonly isFromList: boolean;
 }
 
 export type Finding = Change | InvalidEntry;
 
-/** The known entries of a query. Each update returns what is new. */
+/** An in-memory cache of the instances of one service, or of all. Its update methods return what has changed. */
 export class InstanceTable {
   readonly range: KeyRange;
-  /** Revision of the last update; 0 before the first. */
+  /** The etcd revision that the cache reflects; 0 until it is first filled. */
   revision = 0n;
   private readonly service: string | undefined;
-  /** The entries by key in hexadecimal, because not every key is text. */
+  /**
+   * The cached service instances and invalid entries, by etcd key. Keys are hex-encoded, because they can be binary.
+   */
   private readonly entries = new Map<string, { entry: ServiceInstance | InvalidEntry; source: string }>();
   private sorted: Omit<Listing, "revision"> | undefined;
 
@@ -82,13 +87,16 @@ export class InstanceTable {
     return { ...this.sorted, revision: this.revision };
   }
 
-  /** Applies an event of a watch. */
+  /** Applies an etcd watch event to the cache, and returns the resulting instance changes and invalid entries. */
   apply({ type, kv }: WatchEvent): Finding[] {
     this.revision = kv.modRevision;
     return this.set(kv.key.toString("hex"), type === "put" ? kv : undefined, false);
   }
 
-  /** Replaces all entries, and returns the differences. The first list is reported like puts, in revision order. */
+  /**
+   * Replaces the cache with the keys read at `revision`, and returns the differences. The first call reports each
+   * service instance as `added`, in revision order.
+   */
   replace(kvs: readonly KeyValue[], revision: bigint): Finding[] {
     if (this.revision === 0n) {
       const writes = kvs.toSorted(byRevision).flatMap((kv) => this.apply({ type: "put", kv }));
@@ -123,7 +131,7 @@ export class InstanceTable {
   }
 
   /**
-   * Parses a key and its value as an instance.
+   * Parses a key and its value as a service instance.
    *
    * @returns `undefined` for a different service with the same prefix, such as `shop/basket` for `shop`
    */

@@ -1,27 +1,27 @@
 import { UsageError } from "../common/errors";
 
-/** How instances are stored. The key is `<prefix><service>/<instance>`, and the value is a JSON object. */
+/** How service instances are stored in etcd: the key is `<prefix><service>/<instance>`, the value a JSON object. */
 export interface Layout {
   readonly prefix: string;
-  /** Whether the name of an instance may contain slashes, like that of a service. */
+  /** Whether instance names may contain slashes. Service names always may. */
   readonly hasNestedInstances: boolean;
   readonly endpointField: string;
   readonly metadataField: string;
-  /** Fields that are the same in all values. */
+  /** Constant fields to write into the JSON value of every service instance, e.g. `{ Op: 0 }`. */
   readonly fixedFields?: object;
 }
 
 /**
- * The default layout: `/micro/<service>/<instance>`, with `{"endpoint":…,"metadata":…}` as the value. `prefix` replaces
- * `/micro/`.
+ * Returns the default format of service instances in etcd: the key `/micro/<service>/<instance>`, with
+ * `{"endpoint":…,"metadata":…}` as the value. `prefix` replaces `/micro/`.
  */
 export function microLayout({ prefix = "/micro/" }: { readonly prefix?: string | undefined } = {}): Layout {
   return { prefix, hasNestedInstances: false, endpointField: "endpoint", metadataField: "metadata" };
 }
 
 /**
- * The format of etcd's Go package `naming/endpoints`: `<target>/<anything>`, with `{"Op":0,"Addr":…,"Metadata":…}` as
- * the value. The target is `prefix`, which is empty by default, and the service.
+ * Returns the format of service instances that etcd's Go package `naming/endpoints` uses: the key
+ * `<prefix><service>/<instance>`, with `{"Op":0,"Addr":…,"Metadata":…}` as the value. `prefix` is empty by default.
  * https://github.com/etcd-io/etcd/blob/v3.5.16/client/v3/naming/endpoints/endpoints_impl.go
  */
 export function goNamingLayout({ prefix = "" }: { readonly prefix?: string | undefined } = {}): Layout {

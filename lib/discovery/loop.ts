@@ -1,7 +1,7 @@
 import { isAboutUser, pause, settle, untilAborted, type EndpointProblem } from "../client";
 import { ExternalError } from "../common/errors";
 
-/** Limits the time to wait. The registration or discovery itself continues until it is closed. */
+/** Options that limit how long `ready()` waits. Giving up does not stop the service registration or discovery. */
 export interface ReadyOptions {
   /** Cancels the wait, which rejects with the signal's reason. @default - none */
   readonly signal?: AbortSignal | undefined;
@@ -13,7 +13,10 @@ export interface ReadyOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-/** Repeats the step of a registration or discovery, and lets callers wait for its result. */
+/**
+ * A background loop that repeats an async step, such as renewing a lease, and retries failures with backoff. Callers
+ * can wait until a step has made a condition true.
+ */
 export class Loop {
   private readonly stopping = new AbortController();
   /** A signal that is aborted by `stop()`. */
@@ -23,7 +26,10 @@ export class Loop {
   private resting = new AbortController();
   private readonly waiters = new Set<(error?: Error) => void>();
 
-  /** Repeats `step` until `stop()`. Its pauses keep the process alive. */
+  /**
+   * Repeats `step` until `stop()`, pausing `everyMs` in between. After a failed etcd request, calls `failed` and
+   * retries with backoff. The loop keeps the Node process alive.
+   */
   async run(everyMs: number, step: () => Promise<void>, failed: (problem: EndpointProblem) => void) {
     let failures = 0;
     try {
@@ -53,7 +59,10 @@ export class Loop {
     for (const notify of this.waiters) notify(reason);
   }
 
-  /** Waits for a step after which `isDone` is true. Fails if a step has a problem that retries cannot solve. */
+  /**
+   * Waits until `isDone` returns true, checking now and after each successful iteration of the loop. Rejects on an
+   * error that retries cannot fix, on a timeout, or if the loop is stopped.
+   */
   async until(isDone: () => boolean, { signal, timeoutMs = Infinity }: ReadyOptions = {}): Promise<void> {
     this.signal.throwIfAborted();
     if (isDone()) return;
@@ -79,15 +88,15 @@ export class Loop {
   }
 }
 
-/** Whether retries cannot succeed until the user, the request or the certificates are corrected. */
+/** Whether an error is permanent: retries fail until the credentials, permissions, request or TLS setup are fixed. */
 function needsAction({ kind }: EndpointProblem): boolean {
   if (isAboutUser(kind)) return kind !== "invalid-token";
   return kind === "too-large" || kind === "tls" || /^(speaks|(server|client)-certificate)-/.test(kind);
 }
 
 /**
- * Returns the delay before a retry. It starts short, to notice the end of an election. Half of it is random, to spread
- * the clients' retries.
+ * Returns the delay before a retry: exponential backoff up to 1 s, with jitter to spread the clients' retries. It
+ * starts short, so that clients recover quickly after a leader election.
  */
 function retryDelayMs(failures: number): number {
   return Math.min(1000, 50 * 2 ** failures) * (0.5 + Math.random() / 2);

@@ -13,9 +13,9 @@ export interface RegisterOptions {
   readonly instance?: string | undefined;
   /** Address for clients, in any format. Addresses that are only for listening, like `0.0.0.0:8080`, are refused. */
   readonly endpoint: string;
-  /** A small object that can be converted to JSON. @default {} */
+  /** Custom data to publish with the service instance: a small object that can be converted to JSON. @default {} */
   readonly metadata?: object | undefined;
-  /** How long a crashed process stays listed. A whole number, at least 5. @default 15 */
+  /** TTL of the lease, and so how long a crashed process stays registered. A whole number, at least 5. @default 15 */
   readonly ttlSeconds?: number | undefined;
 }
 
@@ -23,7 +23,10 @@ export interface RegisterOptions {
 const MIN_TTL_SECONDS = 5;
 /** Longest TTL, set by the limit of Node's timers: https://nodejs.org/api/timers.html#settimeoutcallback-delay-args */
 const MAX_TTL_SECONDS = Math.floor((2 ** 31 - 1) / 1000);
-/** Hosts with which servers listen on all addresses: as `URL` writes them, and the wildcards of other languages. */
+/**
+ * Wildcard hosts that mean "listen on all addresses", to which no client can connect. IP addresses are in the form that
+ * `URL` normalizes them to; `*` and `+` are used by servers in other languages.
+ */
 const UNSPECIFIED_HOSTS = ["0.0.0.0", "[::]", "[::ffff:0:0]", "", "*", "+"];
 
 /** Validates the options, and adds the defaults. @throws UsageError naming every invalid option */
@@ -45,7 +48,10 @@ function checkTtl(seconds: number): number {
   throw new UsageError(`the TTL must be a whole number of seconds ${range}, got ${inspect(seconds)}`);
 }
 
-/** Refuses addresses that a server can listen on, but no client can connect to. Other formats are not checked. */
+/**
+ * Validates the address that a service instance publishes, and returns it. Throws for a wildcard host like `0.0.0.0`
+ * and for port 0, to which no client can connect. Unknown formats are accepted.
+ */
 function checkEndpoint(endpoint: unknown): string {
   const invalid = (reason: string): Error => new UsageError(`endpoint ${inspect(endpoint)} ${reason}`);
   if (typeof endpoint !== "string" || endpoint === "") throw invalid("is not an address like 10.0.3.7:8080");
@@ -66,7 +72,7 @@ function checkEndpoint(endpoint: unknown): string {
   return endpoint;
 }
 
-/** Returns a copy, so that later changes of the application's object have no effect in etcd. */
+/** Validates a service instance's metadata and returns a deep copy, so that the caller's later edits have no effect. */
 function copyMetadata(metadata: unknown): object {
   if (typeof metadata !== "object" || Array.isArray(metadata)) {
     throw new UsageError(`metadata must be an object, got ${inspect(metadata)}`);

@@ -16,18 +16,21 @@ import { checkOptions, type RegisterOptions } from "./register-options";
  */
 export type RegistrationState = "registering" | "registered" | "recovering" | "replaced" | "withdrawn";
 
-/** Events of a registration. */
+/** Events that a {@link Registration} emits while it keeps a service instance registered in etcd. */
 export interface RegistrationEvents {
   /** The state has changed. `recovering` has a reason, e.g. `its key was deleted`. */
   state: [{ readonly state: RegistrationState; readonly reason: string | undefined }];
-  /** An attempt failed. It is retried automatically. */
+  /** A request to register the service instance or to renew its lease failed. It is retried automatically. */
   problem: [EndpointProblem];
 }
 
 /** The validated options of a registration. `version` counts the calls of `update()`. */
 type Entry = ReturnType<typeof checkOptions> & { readonly version: number };
 
-/** One instance of a service: a key with a lease of its own. Both are created again if they are lost. */
+/**
+ * Keeps one service instance registered in etcd, as a key with its own lease. Renews the lease, and creates the key and
+ * the lease again if they are lost.
+ */
 export class Registration extends EventEmitter<RegistrationEvents> {
   /** The key in etcd. */
   readonly key: string;
@@ -37,11 +40,11 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   private wanted: Entry;
   private written: (Entry & { readonly modRevision: bigint }) | undefined;
   /**
-   * IDs of the granted leases, the latest first. The key can still have an earlier one, if a member reported its end
-   * too early.
+   * IDs of all leases that this registration was granted, newest first. Old IDs are kept because the key can still be
+   * attached to an old lease, if a member reported that lease as expired too early.
    */
   private readonly leaseIds: string[] = [];
-  /** The member that responded last. */
+  /** The etcd member that answered the previous request. The next request tries it first. */
   private member: MemberClient | undefined;
   private expiry: NodeJS.Timeout | undefined;
   private revoking: Promise<boolean> | undefined;
@@ -65,7 +68,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   /**
-   * Waits until the instance is listed.
+   * Waits until the service instance is registered in etcd.
    *
    * @throws EndpointProblem if the user, the permissions or the certificates have to be corrected
    * @throws ExternalError after `timeoutMs`, or once the registration is replaced or closed
@@ -75,9 +78,10 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   /**
-   * Replaces the endpoint, the metadata or both, and waits until this update or a later one is written.
+   * Changes the service instance's endpoint, metadata or both. Waits until etcd has stored this update or a newer one.
+   * A failed write is retried, unless etcd rejects it as too large.
    *
-   * @throws UsageError for invalid values; the errors of `ready()`. The write is retried unless it is `too-large`.
+   * @throws UsageError for invalid values, and the same errors as `ready()`
    */
   async update(change: Partial<Pick<RegisterOptions, "endpoint" | "metadata">>): Promise<void> {
     const { endpoint = this.wanted.endpoint, metadata = this.wanted.metadata } = change;
@@ -87,7 +91,10 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     await this.loop.until(() => (this.written?.version ?? 0) >= version);
   }
 
-  /** Removes the entry. If no member confirms that within two call timeouts, the entry expires with its lease. */
+  /**
+   * Deregisters the service instance. If etcd does not confirm that within twice `callTimeoutMs`, `isConfirmed` is
+   * false, and the key expires with its lease.
+   */
   async close(): Promise<{ readonly isConfirmed: boolean }> {
     const isConfirmed = await this.end(new ExternalError(`the registration of ${this.key} is closed`));
     this.enter("withdrawn");
@@ -140,16 +147,19 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     return ID;
   }
 
-  /** Whether another process has registered since the last write. A restore can bring back a predecessor's entry. */
+  /**
+   * Whether a different process has taken over this instance's key: the key has a foreign lease, and is newer than our
+   * last write. An older key does not count, because restoring a backup can bring back that of a previous process.
+   */
   private isSuccessor({ leaseId, modRevision }: KeyValue): boolean {
     const isForeign = leaseId !== "0" && !this.leaseIds.includes(leaseId);
     return isForeign && this.written !== undefined && modRevision > this.written.modRevision;
   }
 
   /**
-   * Writes the entry, unless the key already has this value and lease.
+   * Writes the service instance's key to etcd with compare-and-swap, unless it already has this value and lease.
    *
-   * @returns the revision of the entry; `undefined` if the key has changed since it was `found`
+   * @returns the key's mod revision; `undefined` if the key has changed since it was read as `found`
    */
   private async write(entry: Entry, lease: string, found: KeyValue | undefined): Promise<bigint | undefined> {
     const { fixedFields, endpointField, metadataField } = this.context.layout;
@@ -167,8 +177,8 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   /**
-   * Stops renewing and revokes the lease, and returns whether that was confirmed. Revoking the lease deletes the key,
-   * unless another process has taken it, and makes every late write fail.
+   * Ends the registration: stops the renewals, revokes the lease, and returns whether etcd confirmed the revocation.
+   * Revoking deletes the key unless a different process has taken it over, and makes our writes still in flight fail.
    */
   private end(reason: Error): Promise<boolean> {
     this.loop.stop(reason);
@@ -180,8 +190,8 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   /**
-   * Revokes a lease, and returns whether it is gone. It retries for two call timeouts, because a call may be lost in an
-   * election.
+   * Revokes a lease, and returns whether it is gone. Retries for up to twice `callTimeoutMs`, because a request can get
+   * lost during a leader election.
    */
   private async revoke(ID: string): Promise<boolean> {
     const signal = AbortSignal.timeout(2 * this.context.callTimeoutMs);

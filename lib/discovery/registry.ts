@@ -7,7 +7,7 @@ import { microLayout, type Layout } from "./layouts";
 import type { RegisterOptions } from "./register-options";
 import { Registration } from "./registration";
 
-/** How to connect (`endpoints`, `tls`, `user`, `connectTo`), and how instances are stored. */
+/** Options of a `ServiceRegistry`: how to connect to etcd, and in which format service instances are stored. */
 export interface RegistryOptions extends Omit<ClusterClientOptions, "callTimeoutMs"> {
   /** Format of the keys and values. @default microLayout() */
   readonly layout?: Layout | undefined;
@@ -15,7 +15,10 @@ export interface RegistryOptions extends Omit<ClusterClientOptions, "callTimeout
   readonly callTimeoutMs?: number | undefined;
 }
 
-/** Services in one etcd cluster. Its registrations and discoveries keep the process alive until they are closed. */
+/**
+ * A client that registers and discovers services in an etcd cluster. The results of `register()` and `discover()` keep
+ * the Node process alive until they are closed.
+ */
 export class ServiceRegistry {
   private readonly context: RegistryContext;
   private isClosed = false;
@@ -32,19 +35,25 @@ export class ServiceRegistry {
     this.context = { client, layout, callTimeoutMs, open: new Set() };
   }
 
-  /** Registers an instance, and replaces an earlier one of the same name. @throws UsageError for invalid options */
+  /**
+   * Starts to register a service instance in etcd, replacing any existing instance of the same name.
+   * @throws UsageError for invalid options
+   */
   register(options: RegisterOptions): Registration {
     this.assertOpen();
     return new Registration(this.context, options);
   }
 
-  /** Follows one service, or all of them. @throws UsageError for an invalid name */
+  /** Starts to watch the instances of one service, or of all services. @throws UsageError for an invalid name */
   discover(query: ServiceQuery): Discovery {
     this.assertOpen();
     return new Discovery(this.context, new InstanceTable(this.context.layout, query));
   }
 
-  /** Reads the entries once. @throws UsageError for an invalid name; EndpointProblem if no member returns them */
+  /**
+   * Reads the instances of one service, or of all services, once and without watching them.
+   * @throws UsageError for an invalid name; EndpointProblem if no member returns them
+   */
   async list(query: ServiceQuery): Promise<Listing> {
     this.assertOpen();
     const { client, layout } = this.context;

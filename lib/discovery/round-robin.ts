@@ -1,9 +1,12 @@
 import type { ServiceInstance } from "./instances";
 
-/** Chooses one of the instances of a snapshot, which are ordered by key. Returns `undefined` if there are none. */
+/**
+ * A load-balancing function that chooses one of `instances`, which must be ordered by key. Returns `undefined` if there
+ * are none.
+ */
 export type Picker = (instances: readonly ServiceInstance[]) => ServiceInstance | undefined;
 
-/** Picks the instances in turn, even while instances are added and removed. */
+/** Returns a function that picks service instances in turn, even while instances are added and removed. */
 export function roundRobin(): Picker {
   // With an index instead of a key, a change of the list would skip or repeat instances.
   let lastKey = "";

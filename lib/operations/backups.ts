@@ -44,24 +44,38 @@ export interface BackupOptions extends Pick<
   readonly name?: string | undefined;
   /** Selects the latest backup up to this time, e.g. `2026-12-25T14:05`; UTC unless it has an offset. */
   readonly at?: string | undefined;
-  /** Over SSH, the machine whose copy of the backup is used. @default - any, if the copies agree */
+  /**
+   * For a cluster deployed over SSH, where backups are stored on each machine: the machine to read the backup from.
+   * @default - any, if the copies agree
+   */
   readonly machine?: string | undefined;
 }
 
 interface DrillOptions extends BackupOptions {
-  /** Over SSH and on AWS, fail instead of downloading etcd from Debian or Ubuntu. @default false */
+  /**
+   * Never download the etcd binary for the test restore as a Debian or Ubuntu package, even if that is the only source.
+   * Applies to clusters over SSH and on AWS.
+   * @default false
+   */
   readonly withoutPackage?: boolean;
 }
 
 export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "lock"> {
   /**
-   * The name of a backup, or files. Of several files, the last one with the highest revision is restored.
+   * What to restore: the name of a backup, or the paths of snapshot files. Of several files, the one with the highest
+   * revision is restored; in a tie, the last one.
    * @default - the latest backup
    */
   readonly from?: string | readonly string[] | undefined;
-  /** Do not continue an unfinished restore, and do not refuse to repeat a finished one. @default false */
+  /**
+   * Start a new restore, even if the previous one is unfinished or has already restored the same backup.
+   * @default false
+   */
   readonly startOver?: boolean | undefined;
-  /** Do not back up the present data. It stays in the old data directories. @default false */
+  /**
+   * Skip the pre-restore backup of the current data. That data stays in the members' old data directories.
+   * @default false
+   */
   readonly withoutUndo?: boolean | undefined;
   /** How long to wait for the restored members. @default - 10m, or 2m locally, plus 2m per GB of data */
   readonly timeout?: string | undefined;
@@ -90,8 +104,8 @@ async function withStore<T>(
 }
 
 /**
- * Returns options that connect to the cluster in the definition, which owns the backups. They take precedence over
- * ETCDCTL_ENDPOINTS.
+ * Returns connection options that explicitly select the cluster in the definition, so that ETCDCTL_ENDPOINTS cannot
+ * point a backup or restore to a different cluster.
  */
 function connectionTo(options: BackupOptions): ConnectionOptions {
   const { user, via, cert, key, callTimeout } = options;
@@ -156,7 +170,7 @@ export interface TakeOptions extends BackupOptions {
 /**
  * Takes a backup now, and checks it.
  *
- * @returns one backup, or one for each version of the data if the members differ without a majority
+ * @returns normally one backup. If the members' data has diverged and no majority agrees, one backup per variant.
  * @throws {ExternalError} if no member responds, or none has a quorum
  */
 export async function backup(options: TakeOptions, io: Io): Promise<Backup[]> {
@@ -271,11 +285,12 @@ export async function drillBackup(
 export interface RestoreResult extends Restore, Pick<UpResult, "verification" | "nextSteps"> {}
 
 /**
- * Replaces the data of all members with a backup, or continues an interrupted restore. Nothing is deleted. Then it
- * verifies the cluster, unless the backup has locked the user out.
+ * Replaces the data of all members with a backup, or continues an interrupted restore. The old data directories are
+ * kept. Then verifies the cluster, unless the restored users and roles deny the caller access.
  *
- * @returns the record of the restore, with the name of the backup that undoes it
- * @throws {UsageError} if the backup does not exist, does not fit or is already restored, or the user does not agree
+ * @returns details of the restore, including the name of the pre-restore backup
+ * @throws {UsageError} if the backup does not exist, does not fit the cluster or is already restored, or if the user
+ * declines the confirmation prompt
  * @throws {ExternalError} if the cluster is locked, or a step fails
  */
 export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResult> {
@@ -302,7 +317,8 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
 /**
  * Does a dry run of {@link restore}: checks the machines and the backup, and downloads etcd. Changes no member.
  *
- * @throws {UsageError | ExternalError} if a restore would be refused; over SSH, a conflicting etcd is only a warning
+ * @throws {UsageError | ExternalError} if a restore would be refused. Over SSH, a conflict with an etcd that is already
+ * on a machine is only a warning.
  */
 export function rehearseRestore(options: RestoreOptions, io: Io): Promise<void> {
   return withRestore("read", options, io, dryRunRestore);

@@ -9,16 +9,21 @@ import { timeoutOf, type ClusterOptions } from "./options";
 export interface DefragOptions extends ConnectionOptions, Pick<ClusterOptions, "lock"> {
   /** How long to wait for a healthy cluster before each member is defragmented. @default "60s" */
   readonly timeout?: string | undefined;
-  /** Accept the outage of a cluster with one or two members. Local clusters do not need it. @default false */
+  /**
+   * Allows defragmenting a cluster of one or two members, which is down meanwhile. Always allowed for local clusters.
+   *
+   * @default false
+   */
   readonly allowDowntime?: boolean | undefined;
 }
 
 const DEFAULT_TIMEOUT_MS = 60_000;
 
 /**
- * Defragments one member at a time, the leader last. Takes no lock if the endpoints are given as a list.
+ * Defragments the members one at a time, the leader last. Holds the lock against concurrent changes to the cluster,
+ * except with explicit endpoints, or with `outputsFile` outside of AWS.
  *
- * @returns the members that it has reached, in that order
+ * @returns one result per member, in the order in which they were defragmented or skipped
  * @throws {UsageError} if the cluster would be down, without `allowDowntime`
  * @throws {ExternalError} if the cluster is locked, or the members are not healthy in time
  */

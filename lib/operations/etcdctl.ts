@@ -26,7 +26,7 @@ import { status, type ClusterConnection } from "../verification";
 import { runCommand } from "./run-command";
 
 export interface EtcdctlOptions extends EndpointOptions {
-  /** Confirms that all keys are to be deleted. */
+  /** Allows `etcdctl del "" --prefix` (or `--from-key`), which deletes all keys and is otherwise refused. */
   readonly allKeys?: boolean | undefined;
 }
 
@@ -34,7 +34,7 @@ export interface EtcdctlOptions extends EndpointOptions {
  * Runs etcdctl with the endpoints and certificates of the cluster.
  *
  * @param args subcommand, its arguments and flags
- * @returns its exit code
+ * @returns etcdctl's exit code
  */
 export async function runEtcdctl(
   args: readonly string[],
@@ -130,7 +130,7 @@ const isDenied = (errors: string): boolean => errors.includes("etcdserver: permi
 /**
  * Finds or downloads etcdctl or etcdutl for the cluster's etcd release.
  *
- * @param options select the cluster. @default - any release
+ * @param options the options that select the cluster. @default - no cluster, so any release is accepted
  */
 async function findProgram(
   program: "etcdctl" | "etcdutl",
@@ -165,7 +165,10 @@ async function releaseOf(
 /** etcdctl's global flags whose value is the next argument. */
 const TAKES_VALUE = /^(-w|--(write-out|password|auth-jwt-token|\w+-timeout|keepalive-time|max-\w+-bytes))$/;
 
-/** Separates flags from other arguments, and omits the values of global flags. */
+/**
+ * Splits etcdctl's arguments into flags and positional `words`. Drops the value after a global flag, such as `json` in
+ * `-w json`.
+ */
 function splitArguments(args: readonly string[]): { flags: readonly string[]; words: readonly string[] } {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const isFlag = (arg: string): boolean => arg.startsWith("-");
@@ -177,8 +180,8 @@ function splitArguments(args: readonly string[]): { flags: readonly string[]; wo
 }
 
 /**
- * Rejects unsupported or dangerous etcdctl flags. Requires --all-keys to delete everything, because the key may be an
- * empty variable of a script.
+ * Throws for unsupported or dangerous etcdctl flags. `del "" --prefix` deletes all keys, so it requires `--all-keys`:
+ * the empty key may come from an unset shell variable.
  */
 function checkFlags(
   flags: readonly string[],
@@ -205,7 +208,7 @@ function checkFlags(
 }
 
 interface ResolvedMembers extends ResolvedEndpoints {
-  /** Members that `--endpoints` selects. @default - all */
+  /** Client URLs of the members that the user has selected with `--endpoints`. @default - all */
   readonly selected?: readonly string[];
 }
 
@@ -237,8 +240,8 @@ function normalizedAddress(endpoint: string): string {
 }
 
 /**
- * Returns the endpoint of a voting member that has a leader and no alarm, or else of any member that responds: a
- * snapshot does not need a quorum.
+ * Chooses the endpoint for `etcdctl snapshot save`. Prefers a voting member that has a leader and no alarm. Falls back
+ * to any member that responds, because a snapshot does not need a quorum.
  *
  * @throws {ExternalError} if no member responds
  */

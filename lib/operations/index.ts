@@ -10,7 +10,10 @@ import * as stopping from "./down";
 import * as maintenance from "./maintain";
 import * as deploying from "./up";
 
-/** Wraps an operation, so that the commands suggested in its messages select the same cluster as its options. */
+/**
+ * Wraps an operation such as `up`, so that commands suggested in its messages include the `--cluster` or `--stack`
+ * option with which it was called.
+ */
 const operation = <Run extends (options: never, io: never) => unknown>(run: Run): Run =>
   ((options, io) => withSelector(options, () => run(options, io))) as Run;
 

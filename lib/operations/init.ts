@@ -30,25 +30,32 @@ const IGNORED = [
   "!cdktf.out/stacks/*/.terraform.lock.hcl",
 ];
 
-/** The package with which CDKTF's command line starts Terraform. */
+/** The npm package that the `cdktf` CLI uses to run Terraform in a pseudo-terminal. */
 const NODE_PTY = "@cdktf/node-pty-prebuilt-multiarch";
-/** The folder that replaces {@link NODE_PTY}, in `templates` and in the project. Its index.js says why. */
+/**
+ * Name of the package folder that `init` copies from `templates/` into a new project. The package replaces
+ * {@link NODE_PTY}, so that an interrupted `cdktf deploy` waits for Terraform to exit; see its index.js.
+ */
 const SHIM = "wait-for-terraform";
 
 export interface NewProject {
   readonly written: readonly string[];
-  /** Lines that an existing .gitignore lacks. */
+  /** Recommended ignore patterns, such as `pki/`, that are missing from the project's existing .gitignore. */
   readonly notIgnored: readonly string[];
-  /** The node_modules that has this package after `setup`; undefined if the project uses the command in PATH. */
+  /**
+   * Path of the node_modules folder that contains cdktf-etcd once the `setup` commands have run. Undefined if the
+   * project runs cdktf-etcd from PATH.
+   */
   readonly modules: string | undefined;
   /** Shell commands that must run before the first deploy. */
   readonly setup: readonly string[];
 }
 
 /**
- * Writes the missing files of a project to the current folder.
+ * Creates a project in the current folder: cluster.yaml, .gitignore and, if the target needs them, CDKTF's files.
+ * Existing files are kept.
  *
- * @throws {UsageError} before it writes, if the name is invalid, or the folder has a different definition or app
+ * @throws {UsageError} before it writes, if the name is invalid, or a conflicting cluster.yaml or cdktf.json exists
  */
 export function init(name: string, target: Target): NewProject {
   checkName(name);
@@ -106,10 +113,7 @@ function checkName(name: string): void {
 /** Whether the path exists. Unlike `existsSync`, this also finds a broken link. */
 const exists = (file: string): boolean => tryOrUndefined(() => lstatSync(file)) !== undefined;
 
-/**
- * Returns a file's text, or "" if it cannot be read. A link counts as empty, because Git does not follow one to read
- * .gitignore.
- */
+/** Returns a file's text, or "" if it cannot be read or is a symlink. This matches how Git reads .gitignore. */
 const textOf = (file: string): string =>
   tryOrUndefined(() => (lstatSync(file).isFile() ? readFileSync(file, "utf8") : "")) ?? "";
 
@@ -120,8 +124,8 @@ function refuseDifferent(file: string, isOurs: (text: string) => boolean): void 
 }
 
 /**
- * Returns the nearest node_modules, in `folder` or above it, that has the command `cdktf-etcd`. Searches the same
- * folders as `npx`, which would ask the registry for a command that it does not find.
+ * Returns the nearest node_modules, in `folder` or above it, in which the `cdktf-etcd` command is installed. If there
+ * is none, `npx cdktf-etcd` would try to download the package from the npm registry.
  */
 function findModules(folder: string): string | undefined {
   const modules = join(folder, "node_modules");
@@ -131,8 +135,8 @@ function findModules(folder: string): string | undefined {
 }
 
 /**
- * Returns the npm commands that install CDKTF in the project. The app must be in the same node_modules as CDKTF, so a
- * project without this package gets a copy.
+ * Returns the npm commands that install CDKTF, and cdktf-etcd too if the project lacks it. Both must be in the same
+ * node_modules.
  */
 function installCommands(installed: string | undefined): string[] {
   const { version, peerDependencies } = packageManifest();

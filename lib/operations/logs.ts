@@ -27,14 +27,14 @@ interface Line {
   readonly text: string;
 }
 
-/** Default number of lines per member. It is more than etcd logs when it starts. */
+/** Default number of log lines to show per member. It is enough to include all of etcd's startup messages. */
 const LAST_LINES = 100;
 /** Maximum characters per line. Longer lines are cut, so that a log without line feeds cannot fill the memory. */
 const MAX_LINE_LENGTH = 16 * 1024;
 
 /**
- * Yields the members' logs as readable lines: one member after another, or with `follow` as they arrive. They are
- * untrusted: print them with `printLine`.
+ * Yields the members' logs as readable lines: member by member, or interleaved with `follow`. On AWS, yields commands
+ * for reading the logs instead. The lines are untrusted input, so print them with `printLine`.
  *
  * @throws {UsageError} if the member or the time is invalid
  * @throws {ExternalError} if no log can be read. If only some logs fail, `onWarning` gets their errors.
@@ -91,7 +91,10 @@ async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
   if (rest !== "") yield rest;
 }
 
-/** Formats a line of etcd's JSON log, and keeps other lines. `timeMs` is NaN if the line has no time. */
+/**
+ * Converts a line of etcd's JSON log to readable text, and extracts its time (NaN if it has none). A line that is not
+ * JSON keeps its message.
+ */
 function formatLine(raw: string): Line {
   // The prefix of `journalctl --output=short-unix --no-hostname`.
   const [, seconds, text = raw] = /^(\d{10}\.\d+) \S+: (.*)$/s.exec(raw) ?? [];

@@ -46,7 +46,7 @@ export interface MaintenanceTask {
   readonly summary: string;
   /** Problems that need manual action, each with its remedy. */
   readonly problems: readonly Diagnostic[];
-  /** The first finding of each check that only warns. */
+  /** Warnings from verifying the cluster, at most one per check. They do not make the task fail. */
   readonly warnings: readonly Diagnostic[];
 }
 
@@ -62,9 +62,10 @@ type Options = MaintainOptions & Pick<ConnectionOptions, "deployed">;
 const HEALTH_TIMEOUT_MS = 60_000;
 
 /**
- * Renews certificates, defragments, tests the latest backup, and verifies. A task that fails does not stop the others.
+ * Runs four maintenance tasks: renews certificates, defragments, test-restores the latest backup, and verifies the
+ * cluster. A task that fails does not stop the others.
  *
- * @returns the four tasks; the cluster needs manual action if any has failed
+ * @returns the result of each task; the cluster needs manual action if any has failed
  * @throws {DefinitionError} with all errors in the definition
  * @throws {ExternalError} before any task, if the cluster is not deployed, is locked, or has an unfinished restore
  */
@@ -143,7 +144,7 @@ async function renewCertificates(
 }
 
 /**
- * Returns the problem to report for certificates that are due, but that this run cannot renew.
+ * Returns the message and remedy for certificates that expire soon, but that `maintain` cannot renew.
  *
  * @param deploy the command that installs renewed certificates
  */
@@ -164,8 +165,8 @@ function renewalSummary(renewed: number, folder: string, installed: readonly str
 }
 
 /**
- * Defragments the members for which `verify` would advise it. Does nothing if a member does not respond; the
- * verification task reports that.
+ * Defragments the members that are fragmented enough for `verify` to warn. Skips the task unless the cluster has at
+ * least three voting members, and all members respond and have a leader.
  */
 function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
   return withMembers(options, io.signal, async (client, connection): Promise<Result> => {
@@ -197,8 +198,8 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
 }
 
 /**
- * Tests the latest regular backup, if any, with a trial restore. The verification task reports backups that are missing
- * or too old.
+ * Tests the latest regular backup with a trial restore. If there is no backup, the task is skipped rather than failed,
+ * because `verify` reports missing and old backups.
  */
 async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
   const { backups } = await listBackups(options, io);
@@ -216,8 +217,8 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
 /**
  * Verifies the cluster, and sorts the findings into problems and warnings.
  *
- * @param dueBy certificates that were due at this time are problems; later ones are left to the next run. Undefined if
- * the certificates task has already failed.
+ * @param dueBy the start of this `maintain` run. A certificate that was due for renewal by then should have been
+ * renewed, so it is reported as a problem. Undefined skips this check, if the renewal task has already failed.
  */
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
   const { report, isHealthy } = await verifyCluster(options, io);

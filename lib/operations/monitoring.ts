@@ -11,7 +11,7 @@ import { loadCluster, type DefinitionOptions } from "../project/definition-file"
 import { monitoringFiles, RUNBOOK_FILE, type MonitoredCluster } from "../rendering/monitoring";
 
 export interface MonitoringOptions extends DefinitionOptions {
-  /** The folder for the files. */
+  /** Output folder for the generated Prometheus and Grafana files. */
   readonly to: string;
   /** HOST:PORT of the node_exporter that serves the metrics file that `verify` writes. */
   readonly nodeExporter: string;

@@ -29,10 +29,11 @@ export function afterFirstDeploy(cluster: Cluster): string[] {
 }
 
 /**
- * Returns the user's to-do list after the members' addresses have changed. docs/runbook.md has the same list.
+ * Returns the to-do list to print after member addresses have changed, e.g. to give clients the new endpoints.
+ * docs/runbook.md has the same list.
  *
- * @param before the member list before the change; empty if no machine had the cluster
- * @returns nothing if the addresses are the same
+ * @param before etcd's member list before the change; empty if all machines are new
+ * @returns an empty list if no address has changed
  */
 export function afterMove(
   cluster: Cluster,

@@ -28,7 +28,7 @@ export const timeoutOf = ({ timeout }: ClusterOptions, defaultMs: number): TimeL
 });
 
 /**
- * Parses a command's user and timeout, and returns the options for `DeploymentTarget.open`.
+ * Converts a command's options to those of `DeploymentTarget.open`, by parsing `--user` and `--timeout`.
  *
  * @throws {UsageError} if an option is invalid; the signal's reason if it is aborted
  */

@@ -5,12 +5,12 @@ import { loadCluster, type DefinitionOptions } from "../project/definition-file"
 import { targetOf } from "../targets";
 
 export interface RenderOptions extends DefinitionOptions {
-  /** Path or name of a file. @default - the user data on AWS, otherwise etcd.env */
+  /** Path or name of the member's file to render. @default - the user data on AWS, otherwise etcd.env */
   readonly file?: string | undefined;
 }
 
 /**
- * Renders a file of a member exactly as a deploy writes it.
+ * Returns the content of one of a member's generated files, such as etcd.env, as a deploy would write it.
  *
  * @throws {UsageError} for an unknown member or file
  */

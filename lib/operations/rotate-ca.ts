@@ -20,13 +20,22 @@ import type { Verification } from "./verify";
 
 export interface RotationResult {
   readonly step: 1 | 2 | 3;
-  /** Result of the check after the deploy. The step is only done if the cluster is healthy. */
+  /**
+   * Result of verifying the cluster after this CA rotation step was deployed. If it is unhealthy, the step is
+   * unfinished.
+   */
   readonly verification: Verification | undefined;
-  /** What the user has to do before the next step; undefined if this one is not done. */
+  /**
+   * Instructions for the user after this CA rotation step, e.g. to distribute the new CA. Undefined if the step is
+   * unfinished.
+   */
   readonly next?: string;
 }
 
-/** Writes and deploys the next step of a CA rotation, or finishes the present one. */
+/**
+ * Runs the next of the three steps of a CA rotation: updates `pki/`, and deploys it to the members. If the previous
+ * step was interrupted, finishes that step instead.
+ */
 export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationResult> {
   const cluster = await loadForPki(options, io.onLine);
   const pki = planPki(cluster);
@@ -65,8 +74,8 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
 interface LockedCluster extends Pick<ChangeContext, "deployment" | "onChange"> {
   readonly cluster: Cluster;
   /**
-   * Whether `up` still has members to change. Starting the next rotation step before all members have the current one
-   * would lock them out. Throws if `up` would refuse to run.
+   * Whether a dry run of `up` finds members to change. If so, a CA rotation must not advance, because members that have
+   * missed a step could no longer connect. Throws if `up` would refuse to run.
    */
   readonly hasPendingMembers: () => Promise<boolean>;
   readonly deploy: () => Promise<Verification | undefined>;
@@ -119,7 +128,7 @@ async function rotate(
   return { step, verification, next };
 }
 
-/** Whether the CA files went from the old CAs directly to the new ones. */
+/** Whether a CA rotation has replaced the old CAs in one step instead of three, as it does after a CA has expired. */
 function hasSkippedSteps({ step, newCas }: Rotation, { layout: { previousCasFile } }: Pki): boolean {
   if (step !== STEP.removeOld || !existsSync(previousCasFile)) return false;
   return !readFileSync(previousCasFile, "utf8").includes(newCas.peer.toString());

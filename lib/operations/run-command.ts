@@ -5,23 +5,23 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 
-/** Signals that are forwarded to the command. */
+/** Signals that `runCommand` forwards to its child process. */
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
-/** Signals that a terminal sends to all foreground processes. In a terminal, they must not be forwarded. */
+/** Signals that a terminal sends to all foreground processes. Forwarding them to a child would deliver them twice. */
 const FROM_TERMINAL: readonly NodeJS.Signals[] = ["SIGINT", "SIGQUIT"];
 
 const LAST_OUTPUT_MS = 1000;
 
 interface RunOptions {
   readonly env?: NodeJS.ProcessEnv;
-  /** Called when the command gets a signal to exit. */
+  /** Called when this process receives SIGINT or SIGTERM while the child process runs. */
   readonly onStop?: () => void;
   /** Gets a copy of what the command writes to stderr. */
   readonly onErrorOutput?: (text: string) => void;
 }
 
 /**
- * Runs a command in our terminal and forwards signals to it.
+ * Runs a child process with this process's stdin, stdout and stderr, and forwards signals to it.
  *
  * @returns its exit code, or 128 + N if signal N ended it, like a shell
  * @throws {UsageError} if it cannot be started
@@ -57,8 +57,8 @@ export async function runCommand(
 }
 
 /**
- * Replaces this process's signal listeners, so that a signal does not end it before the command exits. Returns a
- * function that restores them.
+ * Replaces this process's signal listeners with `listener`, so that a signal does not end this process before its child
+ * exits. Returns a function that restores the original listeners.
  */
 function takeOverSignals(listener: (name: NodeJS.Signals) => void): () => void {
   const before = SIGNALS.map((name) => ({ name, listeners: process.listeners(name) }));
@@ -77,7 +77,7 @@ function takeOverSignals(listener: (name: NodeJS.Signals) => void): () => void {
 }
 
 /**
- * Whether stdin, stdout or stderr is a terminal, which sends SIGINT and SIGQUIT to the command directly.
+ * Whether stdin, stdout or stderr is a terminal. If so, child processes get SIGINT and SIGQUIT directly from it.
  *
  * @see https://pubs.opengroup.org/onlinepubs/9799919799/basedefs/V1_chap11.html#tag_11_01_09
  */

@@ -18,7 +18,7 @@ import { withRestoreAdvice } from "./phases/restore-advice";
 import { surveyCluster } from "./phases/survey";
 import { issueCertificates } from "./track-changes";
 
-/** The phases of a change, in the order in which they run. The order protects the data and the quorum. */
+/** The phases of `up` and `roll`, in the order in which they run. Reordering them can lose data or the quorum. */
 const PHASES: readonly Phase[] = [
   backupFirst, // before a change of the minor version, or if members run with deleted files
   leavingMembers, // on AWS, they leave etcd before Terraform destroys their instances
@@ -30,13 +30,14 @@ const PHASES: readonly Phase[] = [
 ];
 
 export interface ChangeResult extends Changes, Outcome {
-  /** Lines on what is left to do, after the first deploy or a change of addresses. */
+  /** The to-do list to print for the user after the first deploy, or after member addresses have changed. */
   readonly nextSteps: readonly string[];
 }
 
 /**
- * Changes the cluster until it is as defined. If it is interrupted, the next run continues. The caller holds the lock,
- * and verifies the cluster afterwards.
+ * Makes the cluster match its definition: plans the changes, prints them, asks for confirmation if needed, and applies
+ * them. It can be run again after an interruption. The caller must hold the cluster's lock, and verify the cluster
+ * afterwards.
  *
  * @throws {UsageError} if the change would harm the cluster, or the user does not agree
  * @throws {ExternalError} if data is missing, or a step fails; at the end, if a member's machine is not reachable
@@ -70,8 +71,8 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
 }
 
 /**
- * Observes the cluster, and returns the plan of all phases. Changes nothing but the project's certificates, and in a
- * dry run not even these.
+ * Observes the cluster, and returns the plan for `up` or `roll`. Does not change the cluster, but issues missing or
+ * invalid certificates in `pki/` unless this is a dry run.
  */
 export async function planChange(context: ChangeContext, known?: DataFindings): Promise<ChangePlan> {
   const { deployment, cluster, options, io, onChange } = context;
@@ -88,9 +89,9 @@ export async function planChange(context: ChangeContext, known?: DataFindings): 
 }
 
 /**
- * Compares the members' data if that is still pending, and returns the updated plan. Comparing a large database pauses
- * requests, so this runs only after the user has agreed to change members. If data is corrupt, shows a new plan with
- * the repair, and asks again.
+ * Checks the members' data for corruption if planning has skipped that, and returns the updated plan. Checking a large
+ * database pauses client requests, so it waits until the user has confirmed the plan. If data is corrupt, prints a new
+ * plan that includes the repair, and asks for confirmation again.
  */
 async function withComparedData(plan: ChangePlan, context: ChangeContext): Promise<ChangePlan> {
   const { cluster, options, io } = context;

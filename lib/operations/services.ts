@@ -12,7 +12,10 @@ import {
   type Snapshot,
 } from "../discovery";
 
-/** Opens a registry of services, and closes it when `use` has settled. Closing also removes registrations. */
+/**
+ * Calls `use` with a client for service discovery in the cluster. Closes the client afterwards, which deregisters the
+ * services that were registered through it.
+ */
 export function withRegistry<T>(
   options: ConnectionOptions,
   layout: Layout,
@@ -33,7 +36,10 @@ export function withRegistry<T>(
   });
 }
 
-/** An event while services are watched. */
+/**
+ * An event from watching the services registered in etcd: a change, an invalid entry, or the cached list becoming stale
+ * or fresh again.
+ */
 export type WatchRecord =
   | { readonly type: "change"; readonly change: Change }
   | { readonly type: "stale"; readonly snapshot: Snapshot; readonly reason: string }
@@ -41,9 +47,9 @@ export type WatchRecord =
   | { readonly type: "invalid"; readonly entry: InvalidEntry };
 
 /**
- * Reports all changes until the signal aborts.
+ * Watches the services registered in etcd, and passes each event to `show` until `signal` aborts.
  *
- * @returns the last snapshot; stale if nothing was listed until then
+ * @returns the last known list of services, marked as stale if it was never read from etcd
  * @throws EndpointProblem for permanent problems
  */
 export async function followServices(
@@ -53,8 +59,8 @@ export async function followServices(
 ): Promise<Snapshot> {
   let problem: EndpointProblem | undefined;
   /**
-   * The kinds of problems shown since the snapshot became stale. Each kind is shown once, because different members can
-   * fail in different ways.
+   * The kinds of errors already shown during the current outage of the watch. Retries can alternate between members
+   * that fail in different ways, so remembering only the last kind would repeat messages.
    */
   const shown = new Set<ProblemKind | undefined>();
   const showStale = (snapshot: Snapshot): void => {
@@ -85,8 +91,8 @@ export async function followServices(
 }
 
 /**
- * Kinds of problems that a responding member reports. Apart from these and problems with the user, a problem means that
- * no member responds.
+ * Kinds of errors that come from a member's response, and so must not be described as "no member responds".
+ * Authentication and permission errors are checked separately.
  */
 const REPORTED_BY_MEMBERS: readonly ProblemKind[] = ["no-leader", "no-quorum", "corrupt"];
 

@@ -4,10 +4,16 @@ import { CdktfEtcdError, type Changed } from "../common/errors";
 import type { Progress } from "../common/print";
 import { ensureCertificates } from "../project/certificates";
 
-/** Records that something is about to change. Returns a function to call if nothing changed after all. */
+/**
+ * Callback with which a command records that it is about to change the certificates or the cluster, so that a later
+ * error can say what was changed. Returns a function that undoes the call, in case nothing changed after all.
+ */
 export type OnChange = (what: Exclude<Changed, "nothing">) => () => void;
 
-/** Runs `command`. If it fails, sets the error's `changed` to what the command has recorded with `onChange`. */
+/**
+ * Runs `command`, which reports what it modifies through `onChange`. If it throws, sets `error.changed` to `nothing`,
+ * `certificates` or `cluster`, so that the user learns what was modified before the failure.
+ */
 export async function trackChanges<T>(command: (onChange: OnChange) => Promise<T>): Promise<T> {
   let changed: Changed = "nothing";
   try {
@@ -23,7 +29,8 @@ export async function trackChanges<T>(command: (onChange: OnChange) => Promise<T
 }
 
 /**
- * Issues the certificates that the cluster needs, and records this with `onChange`.
+ * Issues the cluster's missing or invalid certificates. Reports this to `onChange`, so that a later error does not
+ * claim that nothing was changed.
  *
  * @returns the certificates that it has issued, or in a dry run would issue
  */

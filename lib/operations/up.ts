@@ -20,9 +20,13 @@ import { trackChanges } from "./track-changes";
 import { DEFAULT_WAIT_MS, verifyCluster, type Verification, type VerifyProgress } from "./verify";
 
 export interface UpOptions extends ClusterOptions {
-  /** Restart members even if there are fewer than three, no quorum, or a dead machine. @default false */
+  /**
+   * Allows restarts that can cause an outage: with fewer than three members, no quorum, or an unreachable machine.
+   *
+   * @default false
+   */
   readonly allowDowntime?: boolean | undefined;
-  /** Only report what would change. This leaves nothing behind. @default false */
+  /** Only report what would change, without changing anything. @default false */
   readonly dryRun?: boolean | undefined;
 }
 
@@ -33,7 +37,8 @@ export interface RollOptions extends UpOptions {
 
 export interface UpResult extends ChangeResult {
   /**
-   * Result of the final check, if it has run. An unhealthy or unreachable cluster is not an error, so see `isHealthy`.
+   * Result of verifying the cluster at the end; undefined if that was skipped. `up` and `roll` do not throw if it finds
+   * the cluster unhealthy or unreachable, so check `isHealthy`.
    */
   readonly verification?: Verification | undefined;
 }
@@ -97,7 +102,9 @@ async function deploy(
   });
 }
 
-/** Opens the cluster for a change, and holds its lock unless this is a dry run. */
+/**
+ * Calls `use` with the context needed to change the cluster. Holds the cluster's lock meanwhile, except in a dry run.
+ */
 export async function withCluster<T>(
   cluster: Cluster,
   given: UpOptions & ChangeRequest,
@@ -126,8 +133,8 @@ export async function withCluster<T>(
 }
 
 /**
- * Verifies the cluster after a change, and waits for it to become healthy. Returns undefined if the result has no
- * outputs, e.g. after a dry run.
+ * Waits for the cluster to become healthy after `up` or `roll`, and returns the result of the checks. Returns undefined
+ * without checking if `result.outputs` is not set, e.g. after a dry run.
  */
 export async function verifyChanges(
   result: ChangeResult,

@@ -24,26 +24,27 @@ import {
 import { backupsToVerify } from "./backup-report";
 
 export interface Verification {
-  /** Whether the report's verdict is `healthy`. Otherwise, the command fails. */
+  /** Whether the checks found the cluster healthy. If not, the CLI exits with an error. */
   readonly isHealthy: boolean;
   readonly report: VerificationReport;
-  /**
-   * The error to report, with advice, if this machine has deployed the cluster but cannot reach its private network.
-   */
+  /** The error to show if a deploy to AWS has succeeded, but this machine cannot reach any member to verify it. */
   readonly notVerified?: ExternalError | undefined;
-  /** Outputs of the deployed cluster. Undefined if the endpoints are not those of a deployed cluster. */
+  /** The cluster's deploy outputs. Undefined if the user gave endpoints instead of selecting a deployed cluster. */
   readonly outputs?: ClusterOutputs | undefined;
   /** Members that were not checked, because they are still joining. */
   readonly joining: readonly ExpectedMember[];
-  /** Names of the members on AWS whose instances lack deployed changes until `roll` replaces them. */
+  /** Names of the members whose EC2 instances still run with old settings. `roll` replaces these instances. */
   readonly outdated: readonly string[];
-  /** When the first certificate in use expires. Only known at the end of a deploy, and if a member has sent one. */
+  /**
+   * Earliest expiry date of the certificates in use. Only set after a deploy, and if a member's server certificate
+   * could be read.
+   */
   readonly earliestExpiry?: Date | undefined;
-  /** Commands that show why members did not start. */
+  /** An `aws ec2 get-console-output` command for each unreachable member, to find out why it did not start. */
   readonly consoleCommands: readonly string[];
 }
 
-/** Shows the state of the members during a wait. */
+/** A progress display that shows the members' state while a command waits for the cluster to become healthy. */
 export interface WaitDisplay {
   readonly onProgress: (event: ProgressEvent) => void;
   readonly end: () => void;
@@ -58,11 +59,14 @@ export interface VerifyClusterOptions
   extends ConnectionOptions, Pick<VerifyOptions, "checks" | "skip" | "strict"> {
   /** How long to retry until the cluster is healthy. @default - the checks run once */
   readonly waitMs?: number | "default" | undefined;
-  /** Whether Terraform runs this check. Its deploy does not promote new members, or apply `auth` or a new release. */
+  /**
+   * Whether Terraform runs this verification at the end of an apply. If so, the checks tolerate what only `roll` can
+   * finish: promoting new members, and applying `auth` or a new etcd release.
+   */
   readonly postDeploy?: boolean | undefined;
 }
 
-/** Default time to wait for a healthy cluster. It is enough if no instance has to boot. */
+/** Default time to wait for a healthy cluster when no EC2 instance has to boot first. */
 export const DEFAULT_WAIT_MS = 60_000;
 /**
  * Default time to wait for a healthy cluster on AWS, where a new instance boots, waits for its volume and downloads
@@ -146,8 +150,8 @@ async function notVerifiedError(reason: string, accessAdvice: string, options: C
 }
 
 /**
- * Adds the CA and client certificates in `pki/` to the report. Members' certificates are not added, because only the
- * ones that they serve count.
+ * Returns the report with the expiry dates of the CA and client certificates in `pki/` added, except after a deploy.
+ * Members' certificates are not read from `pki/`, because the report has those that the members actually serve.
  */
 async function withPkiCertificates(
   report: VerificationReport,
@@ -168,8 +172,9 @@ async function withPkiCertificates(
 }
 
 /**
- * Excludes learners, and members that are not in the member list yet, from the checks. A deploy to AWS creates the
- * machines of new members, but does not promote them. Excludes none if no member responds, as at the first deploy.
+ * Returns the connection with learners and not yet added members marked as joining, so that the health checks skip
+ * them. On AWS, Terraform creates the instances of new members, but does not promote them. Marks none if no member
+ * responds, as at the first deploy.
  */
 async function withoutJoiningMembers(connection: ClusterConnection): Promise<ClusterConnection> {
   const { expectation, signal } = connection;

@@ -1,8 +1,8 @@
 import { commandFor } from "../common/advice";
 
 /**
- * Advice for a key that is missing, or does not match its certificate. A renewal in a different checkout replaces both
- * files.
+ * Advice for a private key that is missing, or does not match its certificate. The likely cause is that a teammate has
+ * renewed the certificate and key in their own copy of `pki/`.
  */
 export const UPDATE_PKI =
   'pki/ may be out of date: get the latest copy (see "Teams and CI" in docs/certificates.md)';

@@ -8,9 +8,9 @@ import { authoritiesOf, type ListedCertificate } from "./inventory";
 import { clientPlan, memberPlans, type LeafPlan, type Pki } from "./plan";
 
 /**
- * Returns the certificates of these members and of the operator that are due for renewal. They keep their names and
- * lifetime, because the definition may have edits that are not deployed. Certificates that our CA has not signed are
- * skipped, because their content cannot be trusted.
+ * Returns the certificates of these members and of the operator that are due for renewal. Each result copies its SANs
+ * and lifetime from the existing certificate, so that a renewal does not apply undeployed edits of the definition.
+ * Skips certificates that the cluster's CA has not signed, because their SANs cannot be trusted.
  */
 export function dueLeaves(pki: Pki, members: readonly string[]): LeafPlan[] {
   const { layout, now } = pki;

@@ -20,14 +20,14 @@ import { usagesOf } from "./profile";
 /** A CA as it was found on disk, with its problems. */
 export interface Authority {
   readonly plan: AuthorityPlan;
-  /** All certificates in its file: while a CA is replaced, these are the old one and the new one. */
+  /** All certificates in the CA's .crt file. During a CA rotation, it contains both the old and the new CA. */
   readonly trusted: readonly X509Certificate[];
-  /** The certificate that matches the CA's key, or else the first in the file. */
+  /** The CA's certificate. If its file contains several: the one that matches the CA's key, or else the first. */
   readonly certificate: X509Certificate | undefined;
-  /** The certificate and key to sign with. Undefined if the key is kept elsewhere, or matches no certificate. */
+  /** The CA certificate and private key for signing. Undefined if the key is missing, unusable or does not match. */
   readonly signer: Signer | undefined;
   readonly problems: readonly FileProblem[];
-  /** Why the key cannot be read. This is only a problem if the CA has to sign certificates. */
+  /** Why the CA's private key cannot be used, if so. A missing key only matters when a certificate has to be signed. */
   readonly keyProblem: FileProblem | undefined;
 }
 
@@ -66,9 +66,10 @@ export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: Pki):
 }
 
 /**
- * Reads a certificate and its key, and checks them against the plan.
+ * Reads a certificate and its key, and returns the certificate with any problems, such as expiry, a mismatched key, or
+ * a missing SAN that `plan` requires.
  *
- * @param authority the CA that must have signed the certificate. Problems of the CA itself are not repeated.
+ * @param authority the CA that must have signed the certificate. The CA's own problems are not included.
  */
 export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, now }: Pki): Leaf {
   const [cert, key] = [plan.certFile, plan.keyFile].map((file) => readPemFile(file, undefined, projectDir));
@@ -91,14 +92,17 @@ export function examineLeaf(plan: LeafPlan, authority: Authority, { projectDir, 
   return { plan, certificate, problems: [...problems, ...leafFaults] };
 }
 
-/** The names in a server certificate that a new one would not have. */
+/** Returns the SANs that a server certificate would lose if it were reissued from the current definition. */
 export function droppedNames({ plan, certificate }: Leaf): string[] {
   if (certificate === undefined || plan.purpose !== "server") return [];
   const planned = plan.names.map(canonicalName);
   return namesOf(certificate).filter((name) => !planned.includes(name));
 }
 
-/** Reports a server certificate with names that were removed from the definition. */
+/**
+ * Returns `leaf` with a problem added if it is an otherwise valid server certificate with SANs that are no longer in
+ * the definition. The problem causes it to be reissued.
+ */
 export function withRemovedNames(leaf: Leaf): Leaf {
   if (droppedNames(leaf).length === 0 || leaf.problems.length > 0) return leaf;
   const fault = "has names that are not in the definition";
@@ -106,8 +110,8 @@ export function withRemovedNames(leaf: Leaf): Leaf {
 }
 
 /**
- * Adds a problem if a certificate's lifetime differs from `tls.lifetime`. Skips this if the CA key is missing, because
- * the certificate is still valid.
+ * Returns `leaf` with a problem added if its lifetime differs from `tls.lifetime`, so that it is reissued. Adds none
+ * without the CA key: the certificate could not be reissued, and is still valid.
  */
 export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs }: Pki): Leaf {
   const { plan, certificate, problems } = leaf;
@@ -122,19 +126,19 @@ export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs
   return { ...leaf, problems: [problemOf("unsuitable", plan.certFile, fault)] };
 }
 
-/** Whether the certificate expires with its CA, so that a new one would not last longer. */
+/** Whether a certificate is valid until its CA expires, so that renewing it would not extend its validity. */
 export function expiresWithItsCa(certificate: X509Certificate, { trusted, signer }: Authority): boolean {
   const issuer = trusted.find((ca) => isSignedBy(certificate, ca));
   const next = signer?.certificate ?? issuer;
   return issuer !== undefined && issuer === next && expiresAt(certificate) >= expiresAt(issuer);
 }
 
-/** All problems of a certificate and its key in one line: `does not exist; is not valid for …`. */
+/** Joins the problems of a certificate and its key into one line, without repeating the path `certFile`. */
 export function reasons(certFile: string, problems: readonly FileProblem[]): string {
   return problems.map(({ about, message }) => (about?.title === certFile ? about.fault : message)).join("; ");
 }
 
-/** Reports a key that other users can access. `up` and `pki init` fix its mode; plans and lists only report it. */
+/** Returns a problem if a private key's file mode gives access to its group or others. `up` and `pki init` fix this. */
 export function modeProblems({ keyFile }: AuthorityPlan | LeafPlan, { projectDir }: Pki): FileProblem[] {
   if (!isOpenToOthers(join(projectDir, keyFile))) return [];
   return [problemOf("unsuitable", keyFile, "is accessible to other users", `run chmod 600 ${keyFile}`)];

@@ -25,11 +25,12 @@ const KEY_MODE = 0o600;
 const CERTIFICATE_MODE = 0o644;
 const FOLDER_MODE = 0o700;
 
-/** How long to wait for the folder's lock. A run holds it only while it writes, which takes about a second. */
+/** How long to wait for the lock on the cluster's folder in `pki/`. A command holds it for about a second. */
 const LOCK_WAIT = { timeoutMs: 30_000, intervalMs: 50 };
 
 /**
- * Creates the folder of the certificates, and lets one run at a time change it.
+ * Runs `work` while holding the lock on the cluster's folder in `pki/`, which is created if needed. A read-only folder
+ * is not locked.
  *
  * @throws {ExternalError} if another run does not release the lock in time
  */
@@ -65,14 +66,17 @@ export async function withPkiFolder<T>(
   }
 }
 
-/** Saves the certificate of a new CA before its key, so that {@link finishAuthority} can complete a killed run. */
+/**
+ * Saves a new CA's certificate and key. The certificate is first written under a temporary name, so that
+ * {@link finishAuthority} can recover it if the process is killed after writing the key.
+ */
 export function writeAuthority(files: KeyPairFiles, pem: PemPair): void {
   explainErrors(() => replaceFile(`${files.certFile}.new`, pem.certificate, CERTIFICATE_MODE));
   replacePem(files.keyFile, pem.key);
   finishAuthority(files);
 }
 
-/** Gives the certificate of a new CA its final name, once its key is saved. */
+/** Finishes saving a new CA: renames `<certFile>.new` to `certFile`, if the key exists and `certFile` does not. */
 export function finishAuthority({ certFile, keyFile }: KeyPairFiles): void {
   if (existsSync(`${certFile}.new`) && existsSync(keyFile) && !existsSync(certFile)) {
     explainErrors(() => renameSync(`${certFile}.new`, certFile));
@@ -89,7 +93,7 @@ export function replaceLeaf(files: KeyPairFiles, pem: PemPair): void {
   replacePem(files.certFile, pem.certificate);
 }
 
-/** Replaces a file of certificates, or a key. */
+/** Atomically writes a PEM file, with mode 0644 for certificates (`.crt`) and 0600 for keys. */
 export function replacePem(path: string, content: string | Buffer): void {
   explainErrors(() => replaceFile(path, content, path.endsWith(".crt") ? CERTIFICATE_MODE : KEY_MODE));
 }
@@ -99,7 +103,7 @@ export function isOpenToOthers(keyFile: string): boolean {
   return (mode & 0o077) !== 0;
 }
 
-/** Makes a key readable for its owner only. Returns whether others could access it. */
+/** Sets a key file's mode to 0600 if its group or others have access. Returns whether it has changed the mode. */
 export function restrictToOwner(keyFile: string): boolean {
   return explainErrors(() => {
     if (!isOpenToOthers(keyFile)) return false;

@@ -44,7 +44,9 @@ export function isAbsent({ problems, keyProblem }: Authority): boolean {
 export const hasExpired = ({ problems }: Authority): boolean =>
   problems.some(({ kind }) => kind === "expired");
 
-/** Returns the planes (`client`, `peer`) for which a leaf certificate or its key exists, with duplicates. */
+/**
+ * Returns which CAs (`client`, `peer`) already have a leaf certificate or key on disk. The list can have duplicates.
+ */
 export function planesInUse(pki: Pki): Plane[] {
   return allLeaves(pki)
     .filter(({ certFile, keyFile }) => fileExists(certFile, pki) || fileExists(keyFile, pki))
@@ -63,10 +65,10 @@ export function assertNotEmpty(pki: Pki): void {
   });
 }
 
-/** The certificates that the cluster needs, and the client certificates of applications. */
+/** Returns the specifications of all non-CA certificates: those of the members, the operator and applications. */
 export const allLeaves = (pki: Pki): LeafPlan[] => [...pki.leaves, ...applicationLeaves(pki)];
 
-/** The client certificates in the folder, except the operator's. */
+/** Returns the specification of each application's client certificate found in `pki/`. Excludes the operator's. */
 export function applicationLeaves(pki: Pki): LeafPlan[] {
   const folder = dirname(pki.layout.client("any").certFile);
   const owners = namesIn(join(pki.projectDir, folder)).flatMap(
@@ -75,7 +77,10 @@ export function applicationLeaves(pki: Pki): LeafPlan[] {
   return [...new Set(owners)].filter((owner) => owner !== OPERATOR).map((owner) => clientLeaf(pki, owner));
 }
 
-/** Returns the plan for a client's certificate. A certificate without a common name is renewed without one. */
+/**
+ * Returns the specification for issuing or renewing the client certificate of `owner`. If the existing certificate was
+ * issued without a common name, the new one has none either.
+ */
 export function clientLeaf(
   { layout, projectDir }: Pick<Pki, "layout" | "projectDir">,
   owner: string,
@@ -89,9 +94,9 @@ export function fileExists(file: string, { projectDir }: Pki): boolean {
   return existsSync(join(projectDir, file));
 }
 
-/** A certificate and its key. */
+/** An entry of `pki list`: the paths, details and problems of one certificate and its key. */
 export interface ListedCertificate {
-  /** Name of the member, operator or application; for a CA, of the cluster. */
+  /** Name of the member, operator or application that the certificate belongs to. For a CA, the cluster's name. */
   readonly owner: string;
   readonly purpose: "client CA" | "peer CA" | LeafPlan["purpose"];
   /** Path of the certificate, relative to the project. */
@@ -105,7 +110,7 @@ export interface ListedCertificate {
 }
 
 export interface CertificateFacts {
-  /** Common name of the CA that signed it. */
+  /** Common name of the CA that signed the certificate. */
   readonly issuer: string;
   /** Subject alternative names: IP addresses and DNS names. */
   readonly names: readonly string[];
@@ -117,9 +122,9 @@ export interface CertificateFacts {
   readonly daysLeft: number;
   /** Whether the certificate is in the last third of its lifetime, and has at most 30 days left (a CA: 180 days). */
   readonly expiresSoon: boolean;
-  /** When {@link expiresSoon} becomes true. */
+  /** The time from which the certificate is due for renewal, and {@link expiresSoon} is true. */
   readonly renewAt: Date;
-  /** Whether it expires together with its CA, so that a new one would not last longer. True for CAs. */
+  /** Whether the certificate is valid until its CA expires, so that renewing it would gain no time. True for CAs. */
   readonly endsWithCa: boolean;
 }
 

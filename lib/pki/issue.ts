@@ -42,7 +42,7 @@ import { PLANES, planPki, type LeafPlan, type Pki, type PkiOptions, type Plane }
 import { rotationOf, STEP, withOldCaProblem } from "./rotation-state";
 import { authorityProblems, leafProblems, otherTargetProblems } from "./validate";
 
-/** What was done with a certificate and its key. */
+/** The result of issuing or checking one certificate and its key, e.g. created, reissued or kept. */
 export interface PkiStep {
   /** The action taken. `restricted` means that only the key's file mode was fixed. */
   readonly kind: "created" | "kept" | "reissued" | "restricted";
@@ -56,9 +56,9 @@ export interface PkiStep {
 export type PkiChange = Omit<PkiStep, "endsAt">;
 
 export interface PkiWriteOptions extends PkiOptions {
-  /** Called after each step. */
+  /** Called with the result for each certificate, as soon as it has been issued or kept. */
   readonly onStep?: ((step: PkiStep) => void) | undefined;
-  /** Interrupts the work between two certificates. */
+  /** Aborts the operation before the next certificate is issued. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -75,7 +75,7 @@ export async function ensurePki(cluster: Cluster, options: PkiWriteOptions = {})
   return issueAll(pki, { leaves: pki.leaves, replaceValid: false, createMissingCas: true }, options);
 }
 
-/** Returns what {@link ensurePki} would change. It writes nothing, and throws the same errors. */
+/** Returns the certificate changes that {@link ensurePki} would make, as a dry run. Throws the same errors. */
 export function previewPki(cluster: Cluster): PkiChange[] {
   const pki = planPki(cluster);
   const work = { leaves: pki.leaves, replaceValid: false, createMissingCas: true };
@@ -99,12 +99,13 @@ export function previewPki(cluster: Cluster): PkiChange[] {
 export interface IssueRequest {
   /** Names of members, each of which gets a server, a peer and a gateway certificate. */
   readonly members?: readonly string[] | undefined;
-  /** Names of clients, e.g. applications. etcd uses the name as the name of the user. */
+  /** Names of the clients, e.g. applications, that each get a certificate. etcd takes the name as the user name. */
   readonly clients?: readonly string[] | undefined;
 }
 
 /**
- * Issues certificates that are missing or invalid, by name. Needs the CAs that `ensurePki` creates.
+ * Issues the certificates of the named members and clients, unless they already have valid ones. The CAs must exist;
+ * `ensurePki` creates them.
  *
  * @throws {UsageError} if there is no such member, or the name of a client is invalid
  * @throws {ExternalError} if a CA or its key is missing; nothing was changed in this case
@@ -149,10 +150,10 @@ export interface RenewRequest {
 }
 
 /**
- * Replaces certificates and their keys, but not CAs. A certificate that expires together with its CA is only replaced
- * by name, because a new one would not last longer.
+ * Renews certificates with new keys: all, the named ones, or by default those that expire soon. CAs are never renewed.
+ * The default skips certificates that are valid until their CA expires, because new ones would not last longer.
  *
- * @returns no step if no certificate expires soon
+ * @returns one result per renewed certificate
  * @throws {UsageError} if there is no certificate of this name
  * @throws {ExternalError} if a CA has expired, or it or its key is missing; nothing was changed in this case
  */
@@ -197,17 +198,18 @@ export async function reissue(pki: Pki, leaves: LeafPlan[], options: PkiWriteOpt
   return issueAll(pki, { leaves, replaceValid: true, createMissingCas: false }, options);
 }
 
-/** The certificates to check, and to issue if they are missing or invalid. */
+/** A request to issue certificates: which ones, and whether to replace valid ones and create missing CAs. */
 interface Work {
   readonly leaves: readonly LeafPlan[];
-  /** Whether valid certificates are replaced, too. */
+  /** Whether to reissue certificates even if they are still valid. */
   readonly replaceValid: boolean;
   /** Whether missing CAs are created. */
   readonly createMissingCas: boolean;
 }
 
 /**
- * Reads and checks the CAs and certificates before any is issued, so that a refused run changes nothing.
+ * Reads and checks the CAs and the requested certificates, and returns their state. Called before any is issued, so
+ * that an error leaves the files unchanged.
  *
  * @throws {ExternalError} if the user has to fix something
  */
@@ -250,7 +252,9 @@ async function issueAll(pki: Pki, work: Work, options: PkiWriteOptions): Promise
   return withPkiFolder(pki, options.signal, () => issueWithLock(pki, work, options));
 }
 
-/** Issues the CAs and certificates that `work` asks for. The caller must hold the lock of the folder. */
+/**
+ * Issues the CAs and certificates that `work` requests. The caller must hold the lock on the cluster's `pki/` folder.
+ */
 export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
   for (const plane of PLANES) finishAuthority(absolute(pki.authorities[plane], pki));
   const { authorities, leaves, planes, mustCreate } = examineAll(pki, work);
@@ -283,8 +287,8 @@ export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptio
 }
 
 /**
- * Whether a client and a member would share this name, and so an etcd user. Former members count, because their users
- * may still exist.
+ * Whether issuing this certificate would give a client and a member the same name, and therefore the same etcd user.
+ * Includes removed members whose certificates are still in `pki/`, because their etcd users may still exist.
  */
 function sharesName({ purpose, owner }: LeafPlan, pki: Pki): boolean {
   const { layout, memberNames } = pki;
@@ -294,7 +298,7 @@ function sharesName({ purpose, owner }: LeafPlan, pki: Pki): boolean {
 }
 
 /**
- * Turns file problems into one error.
+ * Throws one error that lists the problems of certificate and key files. Does nothing if the list is empty.
  *
  * @throws {ExternalError} with all problems, if there are any
  */
@@ -346,7 +350,7 @@ function changeOf(leaf: Leaf, pki: Pki): PkiChange {
   return { kind: "reissued", certFile, reason: notes.filter(Boolean).join("; ") || undefined };
 }
 
-/** Keeps a valid certificate, and makes its key readable for its owner only. */
+/** Returns the result for a certificate that need not be reissued. Fixes its key's file mode if that is too open. */
 function keep({ plan, certificate }: Authority | Leaf, { projectDir }: Pki): PkiStep {
   const { certFile, keyFile } = plan;
   if (certificate === undefined) throw new TypeError(`${certFile} is missing`);

@@ -115,8 +115,8 @@ async function importSigningKey(key: KeyObject): Promise<webcrypto.CryptoKey> {
 }
 
 /**
- * Creates the authority key identifier extension. It copies the identifier from the CA's certificate if there is one,
- * because other programs may have derived it from the key in a different way.
+ * Creates the authority key identifier extension for a certificate that `authority` signs. Copies the CA's subject key
+ * identifier if it has one: for a CA created by a different tool, a recomputed identifier might not match.
  */
 async function authorityKeyId(x509: X509, authority: InstanceType<X509["X509Certificate"]>) {
   const identifier = authority.getExtension(x509.SubjectKeyIdentifierExtension);

@@ -22,14 +22,17 @@ export interface AuthorityPlan extends KeyPairFiles {
   readonly commonName: string;
 }
 
-/** A certificate that the cluster needs. */
+/** The specification of a member's or client's certificate: its file paths, owner, SANs and signing CA. */
 export interface LeafPlan extends KeyPairFiles {
   readonly purpose: LeafPurpose;
-  /** The CA that signs it. */
+  /** Which CA signs the certificate: `client` or `peer`. */
   readonly plane: Plane;
-  /** Name of the member, operator or application. */
+  /** Name of the member, operator or application that the certificate belongs to. */
   readonly owner: string;
-  /** Whether the owner is the common name, which etcd takes as the user. */
+  /**
+   * Whether the certificate has `owner` as its common name (CN), which etcd takes as the user name. If not, it has no
+   * CN.
+   */
   readonly hasCommonName: boolean;
   /** Subject alternative names: IP addresses and DNS names. */
   readonly names: readonly string[];
@@ -44,11 +47,14 @@ export interface PkiOptions {
   readonly now?: Date | undefined;
 }
 
-/** All certificates that a cluster needs, and the folder and time for which they are checked and issued. */
+/**
+ * The context for checking and issuing a cluster's certificates: the CAs and certificates that it needs, their paths,
+ * and the current time.
+ */
 export interface Pki {
   readonly projectDir: string;
   readonly now: Date;
-  /** `tls.lifetime`, or its default. */
+  /** Lifetime of new member and client certificates: `tls.lifetime` from the definition, or five years. */
   readonly lifetimeMs: number;
   readonly clusterName: string;
   readonly target: Target;
@@ -56,7 +62,7 @@ export interface Pki {
   readonly layout: PkiLayout;
   readonly authorities: Readonly<Record<Plane, AuthorityPlan>>;
   readonly memberNames: readonly string[];
-  /** The certificates of the members and the operator. */
+  /** Specifications of the members' certificates, and of the operator's client certificate. */
   readonly leaves: readonly LeafPlan[];
 }
 
@@ -95,7 +101,7 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
 }
 
 /**
- * Returns the plans for a member's server, peer and gateway certificates.
+ * Returns the specifications (paths, SANs, signing CA) of a member's server, peer and gateway certificates.
  *
  * @param names subject alternative names by purpose
  */
@@ -146,9 +152,8 @@ function subjectNames(cluster: Cluster, { name, address, clientAddress = address
 }
 
 /**
- * Whether a name is a valid DNS name.
- * Names of members can be invalid in DNS, and Go rejects a certificate with an invalid name completely
- * (https://github.com/golang/go/issues/75715).
+ * Whether a name is a valid DNS name, and so can be a SAN. Member names need not be, and Go rejects the whole
+ * certificate if one SAN is invalid (https://github.com/golang/go/issues/75715).
  */
 function isDnsName(name: string): boolean {
   return (

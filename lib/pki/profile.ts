@@ -16,8 +16,8 @@ export const CA_LIFE_MS = 3650 * DAY_MS;
 export const LEAF_LIFE_MS = 1825 * DAY_MS;
 
 /**
- * Returns the extended key usages for a kind of certificate. Members also use their server certificate as clients, to
- * join and to take backups.
+ * Returns the extended key usages for a kind of certificate. Server certificates include `clientAuth`, because a
+ * member's machine uses its server certificate as a client certificate to join the cluster and to take backups.
  */
 export function usagesOf(purpose: LeafPurpose): Usage[] {
   return purpose === "client" || purpose === "gateway" ? ["clientAuth"] : ["serverAuth", "clientAuth"];

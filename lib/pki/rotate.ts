@@ -20,7 +20,11 @@ import { authorityProblems, otherTargetProblems } from "./validate";
 type NewCas = Rotation["newCas"];
 
 export interface RotateOptions extends PkiWriteOptions {
-  /** The step to write. If the files are already at this step, nothing is changed. @default - the next one */
+  /**
+   * The CA rotation step (1 to 3) to write to `pki/`. Nothing changes if it is already written.
+   *
+   * @default - the next step
+   */
   readonly step?: RotationStep | undefined;
 }
 
@@ -32,9 +36,9 @@ export interface RotateOptions extends PkiWriteOptions {
  * 2. Issues all certificates with the new CAs.
  * 3. Removes the old CAs.
  *
- * If a CA has expired, members cannot be changed one at a time. Then this writes all of it at once, as step 3.
+ * If a CA has expired, members cannot be changed one at a time. All three steps are then written at once, as step 3.
  *
- * @returns the step that the files are at
+ * @returns the step that `pki/` has now reached
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster, or a step would be skipped
  * @throws {ExternalError} if the key of a new CA is missing, or a certificate still needs an old CA
  */
@@ -93,7 +97,10 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
   return step;
 }
 
-/** Whether the step belongs to the recorded rotation, and its new CAs have not expired. */
+/**
+ * Whether `step` can reuse the CAs that `rotation` has created. False if one has expired, or if `step` starts a new CA
+ * rotation.
+ */
 function canKeepNewCas(rotation: Rotation, step: RotationStep, { now }: Pki): boolean {
   const startsAgain = rotation.step === STEP.removeOld && step === STEP.trustBoth;
   return !startsAgain && !PLANES.some((plane) => expiresAt(rotation.newCas[plane]) < now);
@@ -103,13 +110,19 @@ export function hasExpiredCa(pki: Pki): boolean {
   return Object.values(authoritiesOf(pki)).some(hasExpired);
 }
 
-/** Returns the step that `rotateCas` writes, unless a CA has expired. */
+/**
+ * Returns the CA rotation step to write next: step 1 if no rotation is in progress, the current step if it was
+ * interrupted, and otherwise the following one.
+ */
 export function nextStep(rotation: Rotation | undefined): RotationStep {
   if (rotation === undefined) return STEP.trustBoth;
   return rotation.isWritten ? (((rotation.step % 3) + 1) as RotationStep) : rotation.step;
 }
 
-/** Deletes the old keys and the record of the rotation. Call it when all members have step 3. */
+/**
+ * Ends a CA rotation: deletes the old CA keys, and the file that marks the rotation as in progress. Call it once the
+ * last step is deployed to all members.
+ */
 export function endRotation({ layout, projectDir }: Pki): void {
   for (const file of [...PLANES.map(layout.oldCaKeyFile), layout.newCasFile]) {
     rmSync(join(projectDir, file), { force: true });
@@ -136,7 +149,10 @@ async function createCas(pki: Pki): Promise<NewCas> {
   return { client, peer };
 }
 
-/** Finds the key of a new CA, before or after step 2 has installed it. */
+/**
+ * Returns the certificate and private key of the new client or peer CA during a CA rotation. Looks for the key in both
+ * its staging file and its final file, and throws if it is in neither.
+ */
 function newSigner(plane: Plane, newCas: NewCas, pki: Pki) {
   const certificate = newCas[plane];
   const files = [pki.layout.newCaKeyFile(plane), pki.authorities[plane].keyFile];
@@ -151,8 +167,8 @@ function newSigner(plane: Plane, newCas: NewCas, pki: Pki) {
 }
 
 /**
- * Issues the operator's certificate with the new CA if it is missing. A folder that was restored from the bucket lacks
- * that certificate, and only the new CA can sign it.
+ * Issues the operator's client certificate if it is missing, signed by the new CA of a rotation. This is for a `pki/`
+ * folder recovered from the S3 bucket, which has neither that certificate nor the old CA's key.
  */
 async function ensureOperator(signer: Signer, pki: Pki): Promise<void> {
   const operator = clientPlan(pki.layout, OPERATOR);

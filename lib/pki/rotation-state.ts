@@ -18,15 +18,15 @@ export const STEP = { trustBoth: 1, reissue: 2, removeOld: 3 } as const;
 
 export interface Rotation {
   readonly newCas: Readonly<Record<Plane, X509Certificate>>;
-  /** The last step that was started. */
+  /** The latest step of the CA rotation (1 to 3) that was started. It may be unfinished. */
   readonly step: RotationStep;
-  /** Whether all files of this step were written. */
+  /** Whether all files of the current CA rotation step were written to `pki/`. They may not be deployed yet. */
   readonly isWritten: boolean;
-  /** Whether only one of the two CA files was written. */
+  /** Whether the client CA file and the peer CA file are at different rotation steps, after an interrupted run. */
   readonly isSplit: boolean;
 }
 
-/** Reads the progress of a CA rotation from the files. Returns undefined if there is no rotation. */
+/** Reads the progress of a CA rotation from the files in `pki/`. Returns undefined if none is in progress. */
 export function rotationOf(pki: Pki): Rotation | undefined {
   const { newCasFile } = pki.layout;
   if (!fileExists(newCasFile, pki)) return undefined;
@@ -50,8 +50,9 @@ export function rotationOf(pki: Pki): Rotation | undefined {
 }
 
 /**
- * Adds a problem if a member's certificate is not from the CA that signs now. A former member can return with a
- * certificate that step 2 of a CA rotation has not replaced.
+ * Returns `leaf` with a problem added if it is a member's certificate from the old CA of a rotation, so that it is
+ * reissued. This happens if a member was removed before the rotation reissued all certificates, and is then added
+ * again.
  */
 export function withOldCaProblem(leaf: Leaf, { signer }: Authority): Leaf {
   const { plan, certificate, problems } = leaf;

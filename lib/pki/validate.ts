@@ -37,8 +37,8 @@ export function validatePki(cluster: Cluster, options: PkiOptions = {}): FilePro
 }
 
 /**
- * Reports a certificate folder that belongs to a cluster on a different target. Two definitions with the same name
- * would share the CAs, and replace each other's certificates.
+ * Returns a problem if the cluster's folder in `pki/` belongs to a cluster of the same name on a different target, e.g.
+ * SSH instead of AWS. The two clusters would share the CAs, and overwrite each other's certificates.
  */
 export function otherTargetProblems({ layout, projectDir, target }: Pki): FileProblem[] {
   const file = readPemFile(layout.targetFile, undefined, projectDir);
@@ -48,7 +48,10 @@ export function otherTargetProblems({ layout, projectDir, target }: Pki): FilePr
   return owner === target ? [] : [{ kind: "unsuitable", message, remedy }];
 }
 
-/** The problems of a CA with their remedies. A new CA is the last resort: all members and clients trust the old one. */
+/**
+ * Returns the problems of a CA's files, each with advice on how to fix it. The advice prefers restoring a lost CA to
+ * creating a new one, which no member or client would trust.
+ */
 export function authorityProblems(
   { plan: { certFile }, problems, keyProblem }: Authority,
   hasLeaves: boolean,
@@ -66,7 +69,7 @@ export function authorityProblems(
   return problems.map((problem) => ({ ...problem, remedy: remedies[problem.kind] ?? problem.remedy }));
 }
 
-/** The problems of a certificate with their remedies. */
+/** Returns the problems of a member's or client's certificate, each with advice on how to fix it. */
 export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[] {
   const makeReadable = `make it readable for the current user, or move it away and ${advice.init}`;
   return problems.map((problem) => {

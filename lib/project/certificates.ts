@@ -18,10 +18,11 @@ import { otherClustersHint } from "./not-deployed";
 const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
 
 /**
- * Creates missing certificates, and renews expired and unsuitable ones. Does nothing if the definition names its own
- * files, or if private keys are kept elsewhere: then the plan reports those that the deploy has to upload.
+ * Creates missing certificates in `pki/`, and reissues expired or invalid ones. Does nothing if the user provides the
+ * certificates. On AWS, it also does nothing if files are missing and this checkout has no CA keys, as in CI;
+ * Terraform's plan then reports any missing file that it has to upload.
  *
- * @returns the certificates that it has issued and the keys that it has restricted; a dry run only reports them
+ * @returns the paths of the issued certificates, and of keys whose file mode was fixed; a dry run only lists them
  * @throws {ExternalError} if the key of a CA is needed, but missing
  */
 export async function ensureCertificates(
@@ -57,7 +58,7 @@ function isWithoutCaKeys({ name, target }: Cluster): boolean {
   );
 }
 
-/** Returns one line of output for all new certificates, and one for each that was changed. */
+/** Returns the lines to print about certificate changes: a count of the new ones, and a line for each changed one. */
 function summarize({ target, tls }: Cluster, changes: readonly PkiChange[], dryRun: boolean): string[] {
   const verbs = dryRun
     ? { created: "would create", reissued: "would renew", restricted: "would restrict access to the key of" }
@@ -79,7 +80,7 @@ function summarize({ target, tls }: Cluster, changes: readonly PkiChange[], dryR
   return lines;
 }
 
-/** Loads the cluster of a `pki` command, and prints its folder. */
+/** Loads the cluster definition for a `pki` command, and prints which certificate folder the command will use. */
 export async function loadForPki(options: DefinitionOptions, onLine: Progress["onLine"]): Promise<Cluster> {
   const cluster = await loadCluster(options);
   const folder = cluster.tls?.pkiFolder;

@@ -26,11 +26,11 @@ import {
 import { certificatesIn, privateKeyIn } from "../x509/pem";
 import { readInput } from "./options";
 
-/** A user from an option or variable. */
+/** An unparsed etcd user, as given in `--user` or an environment variable. */
 export interface GivenUser {
-  /** `name` or `name:password`, like etcdctl. */
+  /** The etcd user as `name` or `name:password`, like etcdctl's `--user`. */
   readonly text: string;
-  /** The option or variable, for error messages. */
+  /** Name of the command line option or environment variable that gave the user, for error messages. */
   readonly origin: string;
 }
 
@@ -73,16 +73,20 @@ const TITLES = {
 type FileKind = keyof typeof TITLES;
 const FILE_KINDS = Object.keys(TITLES) as FileKind[];
 
-/** Paths of PEM files. */
+/** Paths of the CA certificate, client certificate and private key, as in `--cacert`, `--cert` and `--key`. */
 export type TlsFileOptions = { readonly [K in FileKind]?: string | undefined };
 
 interface TlsFileSource {
   readonly files: TlsFileOptions;
-  /** The option or variable that names the file. @default - the files belong to the cluster */
+  /**
+   * Returns the name of the option or environment variable that gave a TLS file's path, for error messages.
+   *
+   * @default - none: the paths come from the cluster's configuration
+   */
   readonly originOf?: (kind: FileKind) => string;
 }
 
-/** Error for a certificate or key of the cluster that is not on this machine. */
+/** Error thrown if a certificate or key for connecting to the cluster is missing or unreadable on this machine. */
 export class MissingCredentials extends ExternalError {}
 
 interface NamedFile {
@@ -92,12 +96,12 @@ interface NamedFile {
 }
 
 /**
- * Reads the certificates to connect with. Prints a warning if one expires soon.
+ * Reads the CA certificate, client certificate and key for connecting to etcd. Warns if a certificate expires soon.
  *
- * @param fallback used for files without an option
- * @throws {UsageError} if a file of an option or variable cannot be used, or the certificate or its key is missing
- * @throws {MissingCredentials} if a file of the cluster cannot be read
- * @throws {ExternalError} if a file of the cluster cannot be used
+ * @param fallback the paths to use where `options` has none, from environment variables or the cluster's configuration
+ * @throws {UsageError} if a file is missing or invalid, and the user gave any of the paths
+ * @throws {MissingCredentials} if the cluster's configured files are missing or unreadable
+ * @throws {ExternalError} if the cluster's configured files are invalid
  */
 export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): TlsOptions | undefined {
   const named = selectTlsFiles(options, fallback);
@@ -128,14 +132,14 @@ export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): 
 export interface ClientCertificateOptions extends TlsFileOptions {
   /** Name of a certificate that `pki issue --client` created. @default operator */
   readonly client?: string | undefined;
-  /** Value of `--stack`, for the commands that errors suggest. */
+  /** Value of `--stack`. It is only used to repeat that option in the commands that error messages suggest. */
   readonly stack?: string | undefined;
 }
 
 /**
  * Returns the TLS files of the client that `--client` names, or else the operator's.
  *
- * @throws {UsageError} if the cluster does not use our certificates
+ * @throws {UsageError} if `--client` is given, but cdktf-etcd does not manage the cluster's certificates
  * @throws {ExternalError} if a file is missing
  */
 export function clientFiles(
@@ -220,8 +224,8 @@ function warnAboutClientCertificate(cert: PemFile, source: TlsFileSource): void 
 }
 
 /**
- * Warns if all of the certificates expire soon or have expired. One valid certificate is enough: a member needs only
- * one of several CAs, and system bundles contain expired ones.
+ * Warns if every certificate in a PEM file expires soon or has expired. A single expired certificate is not reported if
+ * the file has valid ones, because CA bundles often contain expired CAs that are not needed.
  */
 function warnAboutExpiry(
   path: string,
@@ -239,7 +243,8 @@ function warnAboutExpiry(
 }
 
 /**
- * Returns the first line of the file. Passwords are not accepted as arguments, which every user of the machine can see.
+ * Reads a password from the first line of the `--password-file`. A file is used because every user of the machine can
+ * see command line arguments.
  */
 export function readPassword(file: string): string {
   let text: string;

@@ -9,11 +9,14 @@ import { STACK_ID_VARIABLE } from "../terraform/deploy-variables";
 import { stateDirOf } from "./folders";
 import { readLocalRecord } from "./local-record";
 
-/** Options that select the definition. */
+/** Options that say where to read the cluster definition: from a YAML file, or from a synthesized stack. */
 export interface DefinitionOptions {
   /** Path of the definition. @default - `$CDKTF_ETCD_CLUSTER`, else `cluster.yaml` */
   readonly cluster?: string | undefined;
-  /** `[NAME=]FOLDER` of a synthesized stack with an `EtcdCluster`, instead of `cluster`. */
+  /**
+   * Folder of a synthesized CDKTF stack with an `EtcdCluster`, to use instead of a definition file. `NAME=FOLDER`
+   * selects one of several clusters in the stack.
+   */
   readonly stack?: string | undefined;
 }
 
@@ -21,14 +24,17 @@ export function definitionFile(options: DefinitionOptions): string {
   return options.stack ?? options.cluster ?? (process.env["CDKTF_ETCD_CLUSTER"] || DEFAULT_DEFINITION_FILE);
 }
 
-/** Returns options that name the definition even if it is the default, so that connections ignore ETCDCTL_ENDPOINTS. */
+/**
+ * Returns options in which `cluster` or `stack` is always set, using the default definition file if needed. An
+ * explicitly selected cluster takes precedence over ETCDCTL_ENDPOINTS.
+ */
 export const explicitDefinition = (options: DefinitionOptions): DefinitionOptions =>
   options.stack === undefined ? { cluster: definitionFile(options) } : { stack: options.stack };
 
 /**
  * Reads and validates the definition, from its file or from a synthesized stack.
  *
- * @param alternative more advice if the file cannot be read
+ * @param alternative advice to append to the error if the file cannot be read
  * @throws {UsageError} if the file cannot be read
  * @throws {DefinitionError} with all errors in the definition
  */
@@ -52,8 +58,8 @@ export async function loadCluster(options: DefinitionOptions, alternative?: stri
 }
 
 /**
- * Throws if Terraform runs this command for a different cluster than the file defines. Terraform runs `up` and `down`
- * for a local stack, whose definition may have been edited since the synthesis.
+ * Throws if Terraform has started this command, and the cluster's name or target has been edited since the stack was
+ * synthesized. A local cluster's provisioners run `up` and `down`, which would then act on the wrong cluster.
  */
 function requireSameStack(cluster: Cluster, file: string): void {
   const expected = process.env[STACK_ID_VARIABLE];

@@ -8,8 +8,8 @@ import { joinAnd } from "../common/messages";
 import { findOnPath } from "../common/run-program";
 
 /**
- * Prefix length of the widest client range that suggests a route to the members. The largest VPC is a /16. Wider
- * ranges, e.g. 10.0.0.0/8, also contain addresses of home networks and CI runners.
+ * Minimum prefix length of an allowed client CIDR for assuming that a machine inside it has a route to the members. The
+ * largest VPC is a /16; wider ranges, e.g. 10.0.0.0/8, also match home networks and CI runners.
  */
 const MIN_PREFIX_LENGTH = 16;
 

@@ -3,19 +3,22 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { STATE_FOLDER } from "../common/private-folder";
 
-/** The folder of a local cluster. */
+/** Returns the folder with a local cluster's data and state: `.cdktf-etcd/NAME`. */
 export const stateDirOf = (clusterName: string): string => join(STATE_FOLDER, clusterName);
 
 /**
- * Returns the folder of a cluster's backups, which `down --delete-data` keeps. It cannot be the folder of a different
- * cluster, because cluster names do not contain a dot.
+ * Returns the folder of a local cluster's backups. It is outside `stateDir`, so that `down --delete-data` keeps it. The
+ * name cannot clash with any cluster's state folder, because cluster names do not contain a dot.
  */
 export const backupsDirOf = (stateDir: string): string => `${stateDir}.backups`;
 
-/** Returns the path of the local copy of the cluster record that each machine of an SSH cluster stores. */
+/**
+ * Returns the path of the project file that describes a cluster deployed over SSH, including its members. It is a copy
+ * of the file that each of the cluster's machines stores.
+ */
 export const sshRecordFile = (clusterName: string): string => `${stateDirOf(clusterName)}.ssh.json`;
 
-/** Creates and returns the output folder of CDKTF, which itself creates only the last folder of the path. */
+/** Creates CDKTF's output folder with its parents, and returns its path. CDKTF does not create missing parents. */
 export function createOutdir(outdir = process.env["CDKTF_OUTDIR"] ?? "cdktf.out"): string {
   mkdirSync(outdir, { recursive: true });
   return outdir;

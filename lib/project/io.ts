@@ -8,7 +8,7 @@ export interface Io extends Progress {
   /** Shows what Terraform will change. @default - the changes are only in the operation's result */
   readonly onResources?: ((changes: readonly PlannedChange[]) => void) | undefined;
   /**
-   * Asks the user for confirmation. Rejects unless the user agrees, which ends the operation.
+   * Asks the user for confirmation. If the user declines, the promise rejects, which ends the operation.
    *
    * @param expected the text that the user must type instead of yes
    */

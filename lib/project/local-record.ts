@@ -10,13 +10,18 @@ import { tryParseJson, parseJson } from "../common/parse-json";
 import { makePrivateFolder } from "../common/private-folder";
 import { replaceFile } from "../common/replace-file";
 
-/** What `up` knows about a local cluster when its members are stopped. */
+/**
+ * The saved state of a local cluster (`cluster.json`), from which `up` knows the members even while they are stopped.
+ */
 export interface LocalRecord {
   /** etcd's member list; empty until the members have formed the cluster. */
   readonly members: readonly ListedMember[];
   /** The index of each member, which determines its ports. */
   readonly indexes: readonly MemberIndex[];
-  /** Value of Terraform's trigger in the last `cdktf deploy` that changed something. Reusing it gives an empty plan. */
+  /**
+   * The `triggers_replace` value with which Terraform last ran `up` for this cluster. The next synthesis reuses it if
+   * there is nothing to change, so that Terraform's plan is empty.
+   */
   readonly trigger?: string | undefined;
 }
 
@@ -28,14 +33,14 @@ export const recordFile = (stateDir: string): string => resolve(stateDir, "clust
  */
 export const outputsFile = (stateDir: string): string => join(stateDir, "outputs.json");
 
-/** Reads the record of a local cluster; undefined if the cluster is new, or the file is lost or invalid. */
+/** Reads a local cluster's saved state from `cluster.json`; undefined if the file is missing or invalid. */
 export function readLocalRecord(stateDir: string): LocalRecord | undefined {
   const text = tryOrUndefined(() => readFileSync(recordFile(stateDir), "utf8")) ?? "";
   const value = tryParseJson(text) as Partial<LocalRecord> | null | undefined;
   return Array.isArray(value?.members) && Array.isArray(value.indexes) ? (value as LocalRecord) : undefined;
 }
 
-/** Writes the record of a local cluster, unless it is unchanged. */
+/** Saves a local cluster's state, such as its member list, to `cluster.json`, unless it is unchanged. */
 export function writeLocalRecord(stateDir: string, record: LocalRecord): void {
   if (isDeepStrictEqual(readLocalRecord(stateDir), record)) return;
   makePrivateFolder(resolve(stateDir));

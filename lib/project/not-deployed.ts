@@ -10,20 +10,20 @@ import type { StateLocation, StateResource } from "../terraform/state";
 import { sshRecordFile, stateDirOf } from "./folders";
 import { recordFile } from "./local-record";
 
-/** The file that a cluster leaves in the project's folder. */
+/** For each target, returns the path of the state file that deploying the named cluster creates in the project. */
 const STATE_FILES: Readonly<Record<Target, (name: string) => string>> = {
   aws: (name) => stateFileName({ name, target: "aws" }),
   local: (name) => recordFile(stateDirOf(name)),
   ssh: sshRecordFile,
 };
 
-/** The cluster of `npm run local`, whose users have never typed the name of its file. */
+/** The demo cluster that `npm run local` starts. Error hints name its definition file, which its users may not know. */
 const DEMO = { name: "demo", target: "local", file: "examples/local.yaml" } as const;
 
 /**
- * Reads the cluster's output, without validating it.
+ * Reads a deployed cluster's outputs, such as its endpoints, from its state. Does not validate them.
  *
- * @param advice more lines for the error
+ * @param advice lines to add to the error's advice if the cluster is not deployed
  * @throws {ExternalError} if the cluster is not deployed, or only partly
  */
 export async function requireOutput(cluster: Cluster, state: StateLocation, ...advice: string[]) {
@@ -32,7 +32,10 @@ export async function requireOutput(cluster: Cluster, state: StateLocation, ...a
   throw notDeployedError(cluster, await readRemains(cluster, state), ...advice);
 }
 
-/** The AWS resources in a Terraform state without the cluster's output, left by a failed first deploy or destroy. */
+/**
+ * The AWS resources that remain in the Terraform state of a partly deployed cluster, after its first deploy or its
+ * destroy has failed.
+ */
 export interface Remains {
   readonly stateName: string;
   readonly resources: readonly StateResource[];
@@ -48,7 +51,7 @@ export async function readRemains(cluster: Cluster, state: StateLocation): Promi
 /**
  * Creates the error for a cluster that is not deployed, or only partly.
  *
- * @param advice more lines for the remedy
+ * @param advice lines to add to the error's advice
  */
 export function notDeployedError(cluster: Cluster, { stateName, resources }: Remains, ...advice: string[]) {
   if (resources.some(({ instances }) => instances.length > 0)) {
@@ -70,10 +73,10 @@ export function notDeployedError(cluster: Cluster, { stateName, resources }: Rem
 }
 
 /**
- * Returns hints that name the other clusters in this folder. Only file names are checked, so these clusters may be
- * stopped or destroyed.
+ * Returns hints that list the clusters other than `selected` with a state file in the current folder, in case the user
+ * meant one of them. Only file names are checked, so these clusters may be stopped or destroyed.
  *
- * @param command what the user probably wants to run for the demo
+ * @param command the subcommand to suggest if the list includes the demo cluster of `npm run local`
  */
 export function otherClustersHint(selected: Cluster, command = "verify"): string[] {
   const files = [".", STATE_FOLDER].flatMap((folder) => tryOrUndefined(() => readdirSync(folder)) ?? []);

@@ -11,28 +11,31 @@ import { planPki, type Pki, type PkiOptions } from "../pki/plan";
 import { rotationOf } from "../pki/rotation-state";
 import { BACKDATED_MS, validFrom, expiresAt, isSignedBy } from "../x509/facts";
 
-/** A certificate that a member has. It is untrusted input. */
+/** A certificate that is installed on a member. It was read from the member, so treat it as untrusted input. */
 export interface DeployedCertificate {
   readonly member: string;
   readonly purpose: MemberPurpose;
   readonly certificate: X509Certificate;
-  /** Whether the member trusts a CA that is not in the folder. @default false */
+  /** Whether the member trusts a CA that is missing from the local `pki/` folder. @default false */
   readonly hasOtherCa?: boolean;
-  /** Whether the member trusts a CA. @default - the member's CAs are unknown */
+  /** Returns whether the member trusts the given CA. @default - the member's CAs are unknown */
   readonly trusts?: (ca: X509Certificate) => boolean;
 }
 
-/** A sign that the folder is out of date. */
+/** Evidence that the local `pki/` folder is older than the certificates installed on a member. */
 interface Finding {
   readonly member: string;
-  /** Whether the member and the folder have the same CA, so that a renewal brings the folder up to date. */
+  /**
+   * Whether the member's certificate and its older copy in `pki/` are from the same CA. If so, `pki renew` is enough to
+   * bring `pki/` up to date.
+   */
   readonly isSameCa: boolean;
   readonly line: string;
 }
 
 /**
- * Refuses to replace a valid certificate with one that the same CA issued earlier, or with one from the previous CA of
- * a rotation, or to trust a CA again that a rotation has removed. When they expire does not matter.
+ * Throws if the local `pki/` folder is older than the certificates installed on the members, because deploying it would
+ * undo a renewal or a CA rotation. Age is judged by issue date, not by expiry date.
  *
  * @throws {UsageError} if the folder is out of date
  */
@@ -63,7 +66,10 @@ export function refuseOutdatedFolder(
   throw new UsageError(lines.join("\n    "), { remedy: `${update}\n${alternative}` });
 }
 
-/** Finds a CA in the folder that the member has stopped trusting. */
+/**
+ * Returns a finding if the local `pki/` folder still has an old CA that the member no longer trusts. This shows that
+ * the folder has missed a CA rotation.
+ */
 function retiredCa(
   { member, purpose, certificate, trusts }: DeployedCertificate,
   { trusted, plan }: Authority,
@@ -93,7 +99,10 @@ function retiredCa(
   return { member, isSameCa: false, line };
 }
 
-/** Finds a certificate that the member got from a later renewal, or from a later step of a rotation. */
+/**
+ * Returns a finding if a member's installed certificate is newer than its copy in the local `pki/` folder, or is from a
+ * newer CA. This shows that the folder is out of date.
+ */
 function newerCertificate(
   { member, purpose, certificate, hasOtherCa = false }: DeployedCertificate,
   authority: Authority,
@@ -123,8 +132,8 @@ const issuedAt = (certificate: X509Certificate): Date =>
   new Date(validFrom(certificate).getTime() + BACKDATED_MS);
 
 /**
- * Whether a certificate was issued in the past and has not expired. An expired one must not block a repair, and one
- * from a clock that was ahead must not block renewals.
+ * Whether `now` is between a certificate's issue time and its expiry. Only such a certificate is protected from being
+ * replaced by an older one, so that expired and future-dated certificates do not block a deploy.
  */
 const isCurrent = (certificate: X509Certificate, now: Date): boolean =>
   issuedAt(certificate) <= now && now <= expiresAt(certificate);

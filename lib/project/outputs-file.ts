@@ -43,7 +43,8 @@ export function readOutputsFile(option: string): ClusterOutputs {
 const MEMBERS_OUTPUT = "etcd_members";
 
 /**
- * Reads the machines from the outputs of any Terraform project. They are not validated.
+ * Reads the member list for `ssh.membersFrom`: the output `etcd_members` in a JSON file of Terraform outputs. The
+ * entries are not validated.
  *
  * @throws {UsageError} if the file cannot be read, or does not have the output exactly once
  */
@@ -67,7 +68,7 @@ export function readMembers(file: string): unknown {
   return JSON.parse(JSON.stringify(found[0]), (_, value: unknown) => value ?? undefined);
 }
 
-/** Splits `[NAME=]PATH`. */
+/** Splits an option value of the form `[NAME=]PATH` into the optional cluster name and the path. */
 export function splitClusterName(option: string): { name: string | undefined; path: string } {
   const [, name, path = ""] = /^(?:([\w.-]+)=)?(.*)$/s.exec(option) ?? [];
   return { name, path };
@@ -82,14 +83,15 @@ function readText(file: string, origin = "--outputs-file", remedy?: string): str
 }
 
 interface FoundCluster {
-  /** Keys that lead to the output. */
+  /** The JSON keys that lead from the root of the outputs file to this cluster's Terraform output. */
   readonly path: readonly string[];
   readonly value: object;
 }
 
 /**
- * Finds outputs by their content, because their place and name differ: `terraform output -json` has the names that
- * CDKTF generates, and `cdktf deploy --outputs-file` nests them by stack and construct.
+ * Recursively finds the etcd clusters in the JSON of Terraform outputs. They are recognized by shape, because their
+ * keys vary: `terraform output -json` has generated names, and `cdktf deploy --outputs-file` nests them by stack and
+ * construct.
  */
 function clustersIn(json: unknown, path: readonly string[] = []): FoundCluster[] {
   if (typeof json !== "object" || json === null) return [];

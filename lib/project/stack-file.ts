@@ -11,14 +11,14 @@ import { splitClusterName } from "./outputs-file";
 const STACK_FILE = "etcd-clusters.json";
 
 export interface StackContent {
-  /** Path from the stack's folder to the one in which the app has run, which contains `pki/`. */
+  /** Relative path from the synthesized stack's folder to the CDKTF project's folder, which contains `pki/`. */
   readonly projectFolder: string;
   readonly clusters: readonly (AwsCluster & { readonly stack: OwnStack })[];
 }
 
 /**
- * Hashes the content together with this package's version. The definitions are not validated again, so they must be
- * unchanged, and written by this version.
+ * Hashes the cluster definitions saved with a synthesized stack, together with the version of cdktf-etcd. `--stack`
+ * loads them without validation, so it uses this checksum to reject edited files and those of a different version.
  */
 const checksumOf = (content: StackContent): string =>
   createHash("sha256").update(packageVersion()).update(JSON.stringify(content)).digest("hex").slice(0, 16);

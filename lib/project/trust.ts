@@ -8,7 +8,7 @@ import { UPDATE_PKI } from "../pki/advice";
 import { isPemFile, readPemFile, tlsProblems } from "../x509/files";
 import { certificatesIn } from "../x509/pem";
 
-/** Makes the paths absolute, because etcd runs in another working directory. */
+/** Returns the cluster with absolute paths for its TLS files, because etcd runs in a different working directory. */
 export function withAbsoluteTls(cluster: LocalCluster): LocalCluster {
   const { tls } = cluster;
   if (tls === undefined) return cluster;
@@ -29,19 +29,22 @@ export function withAbsoluteTls(cluster: LocalCluster): LocalCluster {
 }
 
 /**
- * Returns a short hash of each CA certificate. etcd loads CAs only when it starts, so a new CA needs a restart.
- * Certificates and keys are read again for each connection: `GetCertificate` in
+ * Returns a fingerprint of the CAs that a member is configured to trust, to detect when it needs a restart. etcd loads
+ * CAs only at startup, whereas it rereads certificates and keys for each connection: `GetCertificate` in
  * https://github.com/etcd-io/etcd/blob/v3.5.16/client/pkg/transport/listener.go.
  *
- * @returns the hashes for clients and for peers, for example `1a2b3c4d 5e6f7a8b,9c0d1e2f`; undefined if a file does not
- * exist
+ * @returns short hashes of the client CAs, then of the peer CAs, e.g. `1a2b3c4d 5e6f7a8b,9c0d1e2f`; undefined if a file
+ * does not exist
  */
 export function trustOf(tls: Tls | undefined, memberName: string): string | undefined {
   if (tls === undefined) return "";
   return trustInFiles([tls.client, tls.peer].map((plane) => tlsFilesOf(plane, memberName).caFile));
 }
 
-/** Returns the hashes of the CA certificates in these files, in the format of {@link trustOf}. */
+/**
+ * Returns short hashes of the CA certificates in these files, with commas within a file and spaces between files, as in
+ * {@link trustOf}. Undefined if a file cannot be read.
+ */
 export function trustInFiles(caFiles: readonly string[]): string | undefined {
   const files = caFiles.map((file) => readPemFile(file));
   if (!files.every(isPemFile)) return undefined;
@@ -52,9 +55,10 @@ export const hashOf = ({ raw }: X509Certificate): string =>
   createHash("sha256").update(raw).digest("hex").slice(0, 8);
 
 /**
- * Whether every member has loaded the CA in `caFile` that has issued a certificate. False if a file is missing.
+ * Whether every member would accept the certificate in `certFile`, because it has loaded the issuing CA. That CA is
+ * looked up in `caFile`. False if a file is missing.
  *
- * @param loaded for each member, the part of {@link trustOf} for clients or for peers
+ * @param loaded for each member, the comma-separated hashes of its client CAs or its peer CAs (see {@link trustOf})
  */
 export function isAcceptedBy(loaded: readonly string[], certFile: string, caFile: string): boolean {
   const [[certificate] = [], cas = []] = [certFile, caFile]
@@ -64,7 +68,10 @@ export function isAcceptedBy(loaded: readonly string[], certFile: string, caFile
   return loaded.every((hashes) => hashes.split(",").some((hash) => issuers.includes(hash)));
 }
 
-/** Whether two results of {@link trustOf} share a client CA and a peer CA, so that their members can connect. */
+/**
+ * Whether the old and the new trusted CAs have a client CA and a peer CA in common, so that members can still connect
+ * during a rolling restart. Both arguments are CA hashes from {@link trustOf}.
+ */
 export function keepsTrust(old: string, now: string): boolean {
   const planesOf = (trust: string): string[][] => trust.split(" ").map((plane) => plane.split(","));
   return planesOf(old).every((hashes, plane) => hashes.some((hash) => planesOf(now)[plane]?.includes(hash)));
@@ -81,8 +88,8 @@ export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefin
 }
 
 /**
- * Throws if the operator's certificate exists, but it or its key is unusable. A dry run does not repair the key, and
- * the client's own error would not name the file.
+ * Throws if the operator's client certificate exists, but it or its key is unusable, e.g. in a dry run, which does not
+ * reissue them. Unlike a failed connection, this error names the file.
  */
 export function checkOperatorKey({ tls }: Pick<Cluster, "tls">): void {
   if (tls === undefined || !existsSync(tls.operator.certFile)) return;

@@ -6,15 +6,15 @@ import { dataPaths, MACHINE, type MachineFile } from "./machine-layout";
 import { escapeUnitValue, quoteValue, refuseUnwritable } from "./quoting";
 import { programFile, renderTemplate, textFile, unitFile } from "./template";
 
-/** Memory limit of a backup, including the page cache. */
+/** Memory limit of the systemd service that takes backups, including its page cache. */
 export const BACKUP_MEMORY_MIB = 160;
 
 /**
- * Renders the program, service and timer for hourly backups. They are the same for all members. To start the backups,
- * enable `etcd-backup.timer`. If `store` is a folder, the files for `copyCommand` are included even if it is not set,
- * so that the list of paths is fixed.
+ * Renders the script, systemd service and timer for hourly backups, which are the same for all members. Enable
+ * `etcd-backup.timer` to start them. Backups to a folder also get a script and service that run
+ * `etcd.backup.copyCommand`, even if it is not set, so that the list of paths never changes.
  *
- * @param store the cluster's bucket, or a folder that no other cluster uses
+ * @param store where backups are saved: the cluster's S3 bucket, or a folder that no other cluster uses
  * @param mountPoint the folder with etcd's data
  * @throws DefinitionError if the folder's name cannot be written safely
  */
@@ -55,8 +55,9 @@ export function renderBackupFiles(
 }
 
 /**
- * Returns the backup settings with the cluster's own subfolder, because clusters can share `etcd.backup.folder`. Uses
- * the defaults if hourly backups are off, because `backup take` and `restore` still need a folder.
+ * Returns the backup settings with the cluster's name appended to `folder`, because clusters can share
+ * `etcd.backup.folder`. Uses the defaults if hourly backups are off, because `backup take` and `restore` still need a
+ * folder.
  */
 export function backupFolderOf({ name, etcd }: SshCluster): NonNullable<EtcdConfig["backup"]> {
   const backup = etcd.backup ?? DEFAULT_BACKUP;

@@ -10,7 +10,7 @@ import { renderTemplate } from "./template";
 export interface EnvFileOptions {
   /** Release of etcd, e.g. `3.6.14`. Names of settings depend on it. */
   readonly release: string;
-  /** `ETCD_DATA_DIR`, absolute. */
+  /** Absolute path of etcd's data directory (`ETCD_DATA_DIR`). */
   readonly dataDir: string;
   /**
    * `ETCD_INITIAL_CLUSTER` for a member that joins an existing cluster, after `member add`.
@@ -69,8 +69,8 @@ function memberValues(cluster: Cluster, member: Member, options: EnvFileOptions)
 }
 
 /**
- * Returns the URLs on which a member listens for clients. On their own machines, members also listen on loopback, where
- * etcdctl connects by default.
+ * Returns the URLs on which a member listens for clients. On AWS and over SSH, this includes loopback, where etcdctl
+ * connects by default.
  */
 function clientListeners(cluster: Cluster, member: Member): string[] {
   if (TRAITS[cluster.target].isOnThisMachine) return [member.clientUrl];

@@ -4,11 +4,14 @@ import { MACHINE_TLS_FOLDER } from "../cluster/pki-layout";
 const MOUNT_POINT = DEFAULT_DATA_DIR;
 const PROGRAM_FOLDER = "/usr/local/sbin";
 
-/** Returns the paths that depend on `etcd.dataDir`. Over SSH, they replace those in {@link MACHINE}. */
+/**
+ * Returns the paths of a member's data under `folder`. SSH clusters pass `etcd.dataDir`, to override the default paths
+ * in {@link MACHINE}.
+ */
 export const dataPaths = (folder: string) => ({
   /** Where the data volume is mounted. */
   mountPoint: folder,
-  /** `ETCD_DATA_DIR`: below the mount point, which itself holds `lost+found` and belongs to root. */
+  /** etcd's data directory. It is a subfolder, because the mount point contains `lost+found` and belongs to root. */
   dataDir: `${folder}/data`,
   /** Path prefix of folders with data that the member no longer uses. */
   oldDataPrefix: `${folder}/old-data-`,
@@ -21,11 +24,11 @@ export const MACHINE = {
    * @see https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/device_naming.html
    */
   deviceName: "/dev/sdf",
-  /** Name of the device on instance types that use Xen. */
+  /** Device name of the EBS data volume on instance types that use Xen. */
   xenDeviceName: "/dev/xvdf",
   /** File with the ID of the member's data volume. */
   dataVolumeIdFile: "/etc/etcd/data-volume",
-  /** Link to the device of the data volume, which can change at each boot. */
+  /** Stable symlink to the data volume's block device, whose own name can change at each boot. */
   dataVolumeLink: "/run/etcd/data-volume",
   ...dataPaths(MOUNT_POINT),
   /** The unit that mounts the data volume. systemd derives this name from the mount point. */
@@ -54,11 +57,14 @@ export const MACHINE = {
   /** Folder that holds the next etcd release until the member restarts. SSH target only. */
   stageFolder: "/usr/local/bin/.etcd-next",
   envFile: "/etc/etcd/etcd.env",
-  /** Additional settings of a member that joins an existing cluster; empty for others. */
+  /** Env file with the extra settings for joining an existing cluster. It is empty if the member is not joining. */
   joinEnvFile: "/run/etcd/join.env",
   /** Env file that overrides settings for one start. It is deleted when etcd stops. */
   onceEnvFile: "/run/etcd-once.env",
-  /** Pattern that finds `initialCorruptCheck: true` in the env file of any release, for JavaScript and `sed -E`. */
+  /**
+   * Regular expression that matches an env file in which etcd's initial corruption check is enabled, as a flag or as a
+   * feature gate. It works in JavaScript and `sed -E`.
+   */
   corruptCheckPattern: "(INITIAL_CORRUPT_CHECK|InitialCorruptCheck)=true",
   tlsFolder: MACHINE_TLS_FOLDER,
   setupUnit: "etcd-setup.service",
@@ -68,8 +74,8 @@ export const MACHINE = {
   unitFolder: "/etc/systemd/system",
   programFolder: PROGRAM_FOLDER,
   /**
-   * File with the checksums of the programs from the bucket. It also comes from the bucket, and its own checksum is in
-   * the user data.
+   * File with the checksums of the scripts and systemd units that an instance downloads from S3. The file is downloaded
+   * with them, and verified against a checksum in the user data.
    */
   checksumFile: "/etc/etcd/programs.sha256",
   setupScript: `${PROGRAM_FOLDER}/etcd-setup`,
@@ -81,12 +87,12 @@ export const MACHINE = {
   joinProgram: `${PROGRAM_FOLDER}/etcd-join`,
   backupProgram: `${PROGRAM_FOLDER}/etcd-backup`,
   copyProgram: `${PROGRAM_FOLDER}/etcd-backup-copy`,
-  /** The `StateDirectory` of `etcd-backup-copy.service`. */
+  /** Folder in which `etcd-backup-copy.service` records the result of copying backups (its `StateDirectory`). */
   copyStateFolder: "/var/lib/etcd-backup-copy",
   restoreProgram: `${PROGRAM_FOLDER}/etcd-restore`,
 } as const;
 
-/** A file on the machine, owned by root. */
+/** A generated file to install on a member's machine, owned by root. */
 export interface MachineFile {
   readonly path: string;
   readonly content: string;

@@ -24,13 +24,14 @@ import { programFile, renderTemplate, textFile, unitFile } from "./template";
 export const USER_DATA_LIMIT_BYTES = 16_384;
 
 /**
- * Regular expressions with which plans read the user data of deployed instances. Each has one group. A plan skips its
- * check if there is no match, so they must keep matching the user data of earlier versions.
+ * Regular expressions that each capture one setting from a deployed instance's user data, for safety checks during
+ * `terraform plan`. A check is skipped if its pattern does not match, so the patterns must keep matching user data
+ * written by earlier versions of cdktf-etcd.
  */
 export const USER_DATA_PATTERNS = {
   peerScheme: "ETCD_INITIAL_ADVERTISE_PEER_URLS=(https?)://",
   release: "etcd-v([0-9.]+)-linux-",
-  /** Captures the bucket key of the etcd tarball. Has no match if the members download etcd from a URL. */
+  /** Captures the etcd tarball's S3 key from user data. Does not match if the members download etcd from a URL. */
   tarballKey: `etcd-install (${RELEASE_PREFIX}[^ ]+)`,
 } as const;
 
@@ -74,15 +75,15 @@ function tooLarge({ aws }: AwsCluster, member: Member, excessBytes: number): Val
 }
 
 /**
- * Whether the image uses time servers on the internet by default. Amazon Linux uses those of EC2, and so should custom
- * AMIs.
+ * Whether user data must configure the Amazon Time Sync Service, because the image defaults to NTP servers on the
+ * internet. False for Amazon Linux, which already uses it, and for custom AMIs, which are expected to.
  */
 function needsTimeServer({ aws: { image, amiId } }: AwsCluster): boolean {
   return amiId === undefined && image !== "amazon-linux-2023";
 }
 
 /**
- * Renders all files of a member on AWS, from user data and from the bucket.
+ * Renders all generated files of a member on AWS: those in its user data, and those that it downloads from S3.
  *
  * @throws DefinitionError with each value that cannot be written safely
  */
@@ -90,7 +91,7 @@ export function renderMemberFiles(cluster: AwsCluster, member: Member): MachineF
   return [...renderUserDataFiles(cluster, member), ...programs()];
 }
 
-/** Renders the files that user data writes. */
+/** Renders the files embedded in a member's EC2 user data, such as etcd.env, systemd units and the setup script. */
 export function renderUserDataFiles(cluster: AwsCluster, member: Member): MachineFile[] {
   const { name, etcd, aws } = cluster;
   refuseUnwritable([
@@ -117,7 +118,10 @@ export function renderUserDataFiles(cluster: AwsCluster, member: Member): Machin
   ];
 }
 
-/** Renders the files for `aws.cloudInit`: a unit for packages and commands, and the user's own files. */
+/**
+ * Renders the user's additions from `aws.cloudInit`: their `write_files`, and a script and systemd unit that install
+ * `packages` and run `runcmd`.
+ */
 export function renderAdditions({ write_files: files, packages, runcmd }: CloudInit): MachineFile[] {
   const userFiles = files.map(({ path, content, permissions }) => ({ path, content, mode: permissions }));
   if (packages.length + runcmd.length === 0) return userFiles;

@@ -13,7 +13,10 @@ export interface MonitoredCluster {
   /** The members to scrape. Each address is the HOST:PORT that serves `/metrics` over plain HTTP. */
   readonly members: readonly { readonly name: string; readonly address: string }[];
   readonly hasHourlyBackups: boolean;
-  /** How long a roll may stop the whole cluster. */
+  /**
+   * How long a rolling restart may leave the cluster without a quorum before an alert fires. Zero if the cluster
+   * tolerates the loss of a member.
+   */
   readonly plannedOutageMs: number;
 }
 

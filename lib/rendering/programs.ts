@@ -18,12 +18,13 @@ import { pythonText, quoteValue } from "./quoting";
 import { programFile, renderTemplate, textFile, unitFile } from "./template";
 
 /**
- * A program or unit that machines download from the cluster's bucket, because user data is limited to 16 KiB. It is the
- * same for all clusters; its checksum is in a list, whose checksum is in user data.
+ * A script or systemd unit that EC2 instances download from the cluster's S3 bucket, because user data is limited to 16
+ * KiB. Its content is the same for all clusters. Instances verify it against a checksum file, whose own hash is in
+ * their user data.
  */
 export interface Program extends MachineFile {
   readonly name: string;
-  /** Key in the bucket. */
+  /** The file's object key in the cluster's S3 bucket. */
   readonly key: string;
   /** Checksum of the content, as 64 hexadecimal digits. */
   readonly sha256: string;
@@ -32,7 +33,8 @@ export interface Program extends MachineFile {
 let rendered: readonly Program[] | undefined;
 
 /**
- * Returns the programs that Terraform uploads before the first machine starts. The last one is the list of checksums.
+ * Returns the scripts and systemd units that Terraform uploads to S3, for instances to download at their first boot.
+ * The last entry is a file with the checksums of the preceding ones.
  */
 export function programs(): readonly Program[] {
   return (rendered ??= renderPrograms());
@@ -81,10 +83,11 @@ function asProgram(file: MachineFile): Program {
 }
 
 /**
- * Renders the script that waits for the data volume, formats it if it is blank, and creates a link for the mount unit.
+ * Renders the script that waits for the EBS data volume, formats it if it is blank, and creates the device symlink that
+ * systemd mounts.
  *
- * @param deadlineSeconds limit for attaching the volume. Terraform takes some seconds; this leaves time to attach it
- * manually.
+ * @param deadlineSeconds how long to wait for the volume to be attached. Terraform needs only seconds; the default
+ * leaves time to attach it manually.
  */
 export function renderDataVolumeScript(deadlineSeconds = 600): string {
   return renderTemplate("scripts/etcd-data-volume.sh", { deadlineSeconds });
@@ -92,17 +95,19 @@ export function renderDataVolumeScript(deadlineSeconds = 600): string {
 
 interface SetupOptions {
   /**
-   * Time limit for steps that need the network. A new IAM role works after some seconds, a NAT gateway after a minute.
+   * How long the first-boot script retries steps that need the network. They can fail at first, because a new IAM role
+   * takes seconds to work, and a new NAT gateway a minute.
+   *
    * @default 600
    */
   readonly deadlineSeconds?: number;
-  /** Seconds between two attempts. @default 5 */
+  /** Seconds that the first-boot script waits before it retries a failed step. @default 5 */
   readonly pauseSeconds?: number;
 }
 
 /**
- * Renders the script for the first boot, which downloads programs, keys and etcd, mounts the data volume, and starts
- * etcd.
+ * Renders the script for an instance's first boot. It downloads helper scripts, TLS keys and etcd, mounts the data
+ * volume, and starts etcd.
  */
 export function renderSetupScript(
   cluster: AwsCluster,
@@ -121,19 +126,24 @@ export function renderSetupScript(
   });
 }
 
-/** Returns the arguments of `etcd-install`, quoted for a shell: the tarball's key or URL, and its sha256. */
+/**
+ * Returns the shell-quoted arguments of the `etcd-install` script: the etcd tarball's S3 key or URL, and its SHA-256.
+ */
 export function installArguments(cluster: AwsCluster): string {
   const { url, sha256 } = tarballRequest(cluster);
   const from = cluster.etcd.source === "bucket" ? tarballKey(cluster) : url;
   return [from, sha256].map(quoteValue).join(" ");
 }
 
-/** Placeholder for the account ID, which the machine inserts. Names of buckets have no capital letters. */
+/**
+ * Placeholder for the AWS account ID in the bucket name, which the instance replaces at run time. It cannot clash with
+ * the rest of the name, because bucket names are lowercase.
+ */
 const ACCOUNT = "ACCOUNT";
 
 /**
- * Renders the program that reads, writes and lists objects in the cluster's bucket. It needs only Python's standard
- * library.
+ * Renders the Python script with which instances read, write and list objects in the cluster's S3 bucket. It needs only
+ * the standard library.
  */
 export function renderBucketProgram(cluster: AwsCluster): string {
   const { region } = cluster.aws;

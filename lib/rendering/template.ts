@@ -6,7 +6,8 @@ import { packageRoot } from "../common/package-root";
 import { MACHINE, type MachineFile } from "./machine-layout";
 
 /**
- * Handlebars partials in `templates/scripts`: functions that several programs contain, and the parts of long scripts.
+ * Files in `templates/scripts` that templates can include as Handlebars partials: shared functions, and sections of
+ * long scripts.
  */
 const PARTIALS = [
   "shake-hands.py",
@@ -56,7 +57,7 @@ function compile(name: string): CompiledTemplate {
   return (context) => template(context, { helpers: { block }, partials });
 }
 
-/** Indentation of the lines of a block scalar. YAML requires one column more than the indentation of the key. */
+/** Indentation of a YAML block scalar's lines in the cloud-config: one column more than its key, as YAML requires. */
 const BLOCK_INDENT = " ".repeat(3);
 
 /**

@@ -20,7 +20,10 @@ export interface RouteOptions {
   readonly signal: AbortSignal;
 }
 
-/** A target's support for using a deployed cluster. No property is optional, so a new target must decide on each. */
+/**
+ * The target-specific (AWS, SSH or local) functions for working with a cluster that is already deployed, such as
+ * opening tunnels. No property is optional, so that a new target cannot forget one.
+ */
 export interface DeployedTarget {
   /**
    * Opens tunnels if no member can be reached directly. The caller must close them. Undefined if the target has no
@@ -28,13 +31,16 @@ export interface DeployedTarget {
    */
   readonly route:
     ((outputs: ClusterOutputs, options: RouteOptions) => Promise<Tunnels | undefined>) | undefined;
-  /** Runs `use` while holding the cluster's lock. Undefined if the target needs the definition to take the lock. */
+  /**
+   * Runs `use` while holding the cluster's lock. Undefined for the local and SSH targets, which cannot take the lock
+   * from `outputs` alone.
+   */
   readonly withLock:
     | (<T>(outputs: ClusterOutputs, options: OpenOptions, io: Progress, use: () => Promise<T>) => Promise<T>)
     | undefined;
   /** Returns a command that shows why a member did not start. Undefined if the machines have no console. */
   readonly consoleCommand: ((outputs: ClusterOutputs, memberName: string) => string) | undefined;
-  /** Returns where the members' etcd binary is on this machine, so that the matching etcdctl and etcdutl are used. */
+  /** Returns where a local cluster's etcd binary is, to find the matching etcdctl and etcdutl. Empty if remote. */
   readonly installedEtcd: (cluster: Cluster) => Pick<ResolveEtcdOptions, "path" | "members">;
   /** Returns the folder with the cluster's backups. Undefined if they are not on this machine. */
   readonly backupFolder: ((clusterName: string) => string) | undefined;

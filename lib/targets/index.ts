@@ -15,8 +15,8 @@ export async function targetOf(cluster: Cluster): Promise<DeploymentTarget> {
 }
 
 /**
- * Loads a target's support for using a deployed cluster. This is much less code than {@link targetOf} loads, so that
- * `verify` and `status` start quickly.
+ * Loads the AWS, SSH or local functions for working with a deployed cluster, such as opening tunnels. This loads much
+ * less code than {@link targetOf}, so that `verify` and `status` start quickly.
  */
 export async function deployedOn(target: Target): Promise<DeployedTarget> {
   switch (target) {

@@ -2,7 +2,7 @@
 import { hostname } from "node:os";
 import { ExternalError } from "../common/errors";
 
-/** Returns this run's name as a lock holder, which other runs show when they find the cluster locked. */
+/** Returns a text that identifies this process as the holder of a lock: user, host name, PID and current time. */
 export function runName(): string {
   return `${process.env["USER"] ?? "a user"} on ${hostname()} (pid ${process.pid}, since ${new Date().toISOString()})`;
 }

@@ -16,7 +16,7 @@ import type { MachineFile } from "../rendering/machine-layout";
 import type { PlannedChange } from "../terraform/json-output";
 import type { StateLocation } from "../terraform/state";
 
-/** The entry point to one cluster on its target: AWS, SSH or local. */
+/** The operations on one cluster that each deployment target (AWS, SSH or local) implements. */
 export interface DeploymentTarget {
   readonly state: StateLocation;
   addStack(app: App): Promise<TerraformStack>;
@@ -27,7 +27,7 @@ export interface DeploymentTarget {
   /**
    * Connects to the cluster's machines, runs `use`, and disconnects.
    *
-   * @param mode `change` holds the cluster's only lock, which works without a quorum. `read` leaves nothing behind.
+   * @param mode `change` holds the cluster's lock, which needs no quorum, while `use` runs; `read` takes no lock
    * @throws {ExternalError} if another run has the lock
    */
   open<T>(
@@ -36,7 +36,7 @@ export interface DeploymentTarget {
     io: Io,
     use: (deployment: Deployment) => Promise<T>,
   ): Promise<T>;
-  /** Opens only the backups, without a lock. `verify` calls this too, so it must be cheap. */
+  /** Runs `use` with the cluster's backup store, without locking the cluster. It must be fast, as `verify` uses it. */
   withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T>;
   /**
    * Returns the members' logs or, on AWS, the commands that show them. Needs neither the lock nor a quorum.
@@ -51,7 +51,7 @@ export interface LogRequest {
   readonly member: string | undefined;
   /** Time of the earliest line that is needed. A target may return earlier lines too. */
   readonly since: Date | undefined;
-  /** How many lines of each log are read without {@link since}. */
+  /** How many lines to read from the end of each log, if {@link since} is not set. */
   readonly lastLines: number;
   readonly follow: boolean;
   readonly signal: AbortSignal;
@@ -68,46 +68,54 @@ export type MemberFile = Omit<MachineFile, "mode">;
 export interface OpenOptions extends DefinitionOptions, TimeLimit {
   /** An etcd user with the role `root`, for a cluster with authentication. */
   readonly user?: UserCredentials | undefined;
-  /** Restart members even with only one member or without a quorum. @default false */
+  /** Allow changes that cause an outage, such as restarting the only member. @default false */
   readonly allowDowntime?: boolean | undefined;
-  /** Whether to take the cluster's lock on AWS, where it needs credentials for the bucket. @default true */
+  /** Whether to lock a cluster on AWS against concurrent changes. This needs access to its bucket. @default true */
   readonly lock?: boolean | undefined;
-  /** The machine whose copy of a backup is used. @default - any, if they agree */
+  /**
+   * Name or address of the SSH machine from which backups are downloaded.
+   *
+   * @default - any machine, provided that all intact copies are identical
+   */
   readonly machine?: string | undefined;
   /** Print the output of Terraform. @default false */
   readonly verbose?: boolean | undefined;
-  /** The outputs, if the caller has already read them. */
+  /** The deployed cluster's outputs, such as its members and endpoints, if the caller has already read them. */
   readonly deployed?: ClusterOutputs | undefined;
 }
 
-/** Access to a cluster while {@link DeploymentTarget.open} runs. The cluster may not be deployed yet. */
+/**
+ * Operations to inspect, change, restore or remove a cluster, which need not be deployed yet. They are only valid
+ * inside the callback of {@link DeploymentTarget.open}.
+ */
 export interface Deployment {
   /** Members whose machines cannot be reached. {@link preflight} does not fail because of them. */
   readonly unreachable: readonly UnreachableMember[];
-  /** The saved member list when the cluster was opened; undefined on AWS, where only Terraform changes addresses. */
+  /** etcd's member list as an earlier command saved it; undefined on AWS, where Terraform's state has the members. */
   readonly savedMembers: ClusterState["listed"] | undefined;
   /**
    * Returns the store with the cluster's backups.
    *
-   * @throws {ExternalError} if the backups are part of the cluster, and it is not deployed
+   * @throws {ExternalError} on AWS, if the cluster's bucket has not been deployed
    */
   backups(): BackupStore;
-  /** Reads the record of the latest restore, finished or not; undefined if there is none. */
+  /** Reads the saved progress of the latest restore, finished or not; undefined if there is none. */
   readRestore(): Promise<Restore | undefined>;
   /**
-   * Returns the work that cancels an interrupted restore, which keeps the members stopped. Returns {@link NO_WORK} if
-   * an ordinary step can start them.
+   * Returns the action that cancels an interrupted restore, and restarts the members that the restore has stopped. The
+   * local and SSH targets return {@link NO_WORK}, because `up` starts their stopped members anyway.
    */
   cancelRestore(restore: Restore): Work;
   /**
-   * Checks the machines and the project's CAs, before certificates are issued. Changes nothing.
+   * Checks that the machines and the local CA files are ready for a deploy or restore. Call this before issuing
+   * certificates. It does not change the cluster.
    *
-   * @param isDryRun for `restore --dry-run`: an etcd that is to be taken over is only a warning, and the members'
-   * release is downloaded to the cache
+   * @param isDryRun set by `restore --dry-run`. The SSH target then only warns about an etcd installation that
+   * cdktf-etcd does not manage, and downloads the etcd release to the local cache.
    * @throws {UsageError | ExternalError} with all problems
    */
   preflight(isDryRun?: boolean): Promise<void>;
-  /** Observes the cluster, after {@link preflight}. Changes nothing, and can be repeated. */
+  /** Reads the cluster's current state, from which changes are planned. Read-only; call {@link preflight} first. */
   survey(request: SurveyRequest): Promise<Survey>;
   /**
    * Returns the operations that a restore runs on the machines. Call {@link preflight} first.
@@ -117,7 +125,7 @@ export interface Deployment {
   restoreMachines(findLeader: () => Promise<string | undefined>): RestoreMachines;
   teardown(request: TeardownRequest): Promise<Teardown>;
   /**
-   * Returns an installer for renewed certificates, which needs no survey; undefined if only a deploy installs them.
+   * Returns an object that installs renewed certificates on the members; undefined on AWS, where a deploy does that.
    *
    * @throws {UsageError} if `pki/` has different CAs from the members, or older certificates
    */
@@ -125,9 +133,12 @@ export interface Deployment {
 }
 
 export interface MemberCertificates {
-  /** Names of the deployed members, which the definition may no longer have. */
+  /** Names of the deployed members, including any that have since been removed from the definition. */
   readonly members: readonly string[];
-  /** Installs renewed certificates from `pki/` without a restart. It changes no names and no CAs. */
+  /**
+   * Installs renewed certificates from `pki/` without a restart, and returns the updated members and any problems. It
+   * never changes the CAs, or the host names that a member's certificate covers.
+   */
   install(): Promise<{ readonly installed: readonly string[]; readonly problems: readonly Diagnostic[] }>;
 }
 
@@ -138,22 +149,22 @@ export interface SurveyRequest {
   readonly restart: readonly string[] | "all";
   /** Whether the plan is only shown, and not applied. */
   readonly dryRun: boolean;
-  /** In a dry run, the certificates that a real run would have issued by now. */
+  /** Paths of the certificates that a dry run pretends to have issued, so that its plan matches that of a real run. */
   readonly plannedCertificates: readonly string[];
 }
 
 /**
- * What this run can change:
+ * Which parts of the cluster the current command can change:
  * - `all`: the infrastructure and the members
- * - `removals`: only members that leave, because a deploy has to follow
- * - `infrastructure`: no members, because they are not reachable, or Terraform has yet to create them
+ * - `removals`: it can only remove members; the user must deploy before any other change
+ * - `infrastructure`: only Terraform's resources, because the members are unreachable or do not exist yet
  */
 type Scope =
   | { readonly scope: "all" | "removals"; readonly machines: Machines }
   | { readonly scope: "infrastructure"; readonly machines: undefined };
 
 export type Survey = Scope & {
-  /** The observed state of the cluster. If the members cannot be reached, this is the state that the target assumes. */
+  /** The observed state of the cluster. If members on AWS are unreachable, it is derived from Terraform's plan. */
   readonly clusterState: ClusterState;
   /** Names of the members that must leave etcd first, because the infrastructure change destroys their machines. */
   readonly leaving: readonly string[];
@@ -162,9 +173,10 @@ export type Survey = Scope & {
   /** Lists the database files on this machine from which `restore` can recover lost data, the latest first. */
   readonly databases: () => readonly string[];
   /**
-   * Plans what the target does before and after the members' steps. Changes nothing.
+   * Plans the target-specific actions around the member changes in `steps`, such as applying Terraform's plan or
+   * cleaning up. Returns the actions without running them.
    *
-   * @param clusterState the survey's state, plus which members are corrupt and which must restart
+   * @param clusterState the observed state, including which members are corrupt and which must restart
    * @throws {UsageError | ExternalError} if this target cannot carry out the steps safely
    */
   readonly prepare: (
@@ -174,15 +186,15 @@ export type Survey = Scope & {
 };
 
 /**
- * An action of a target, with its description for the plan. The description is shown before the user confirms, so that
- * the plan and a dry run list everything that will happen.
+ * A pending action, such as applying Terraform's plan, with a description of what it will do. The user sees the
+ * description in a dry run, and before the confirmation prompt.
  */
 export interface Work<Input = void> {
-  /** Lines for the plan about changes that need the user's consent. */
+  /** Lines that describe this action's changes, which the user is asked to confirm. */
   readonly summary: readonly string[];
-  /** Lines for the plan that need no consent, e.g. about downloads. */
+  /** Informational lines about this action, e.g. about downloads. They are shown, but need no confirmation. */
   readonly notes: readonly string[];
-  /** What Terraform changes. */
+  /** The Terraform resources that this action creates, updates, replaces or deletes. */
   readonly resources: readonly PlannedChange[];
   readonly run: (input: Input) => Promise<void> | void;
 }
@@ -190,13 +202,19 @@ export interface Work<Input = void> {
 export const NO_WORK: Work<unknown> = { summary: [], notes: [], resources: [], run: () => undefined };
 
 export interface Preparation {
-  /** Work that runs before the members' steps, e.g. applying Terraform's plan. */
+  /**
+   * The action that runs before members are added or restarted, e.g. applying Terraform's plan. On AWS, members whose
+   * instances it destroys are removed from etcd first.
+   */
   readonly infrastructure: Work;
-  /** Work that runs after the members' steps. It receives the latest cluster state. */
+  /** The action that runs after all member changes, e.g. to clean up removed members. It gets the latest state. */
   readonly cleanUp: Work<ClusterState>;
-  /** Returns the line that describes a step in the plan. */
+  /** Returns a line for the user that describes a planned change to one member, such as a restart. */
   describe(step: Step): string;
-  /** Returns the outputs of the cluster to verify at the end; undefined if a deploy has to follow first. */
+  /**
+   * Returns the cluster's outputs, such as its endpoints, for the health check after the change. Returns undefined if
+   * the user must still deploy to complete the change.
+   */
   outputs(): Promise<ClusterOutputs | undefined> | ClusterOutputs | undefined;
 }
 

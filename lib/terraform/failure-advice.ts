@@ -2,7 +2,7 @@
 import { quotedCommand } from "../common/advice";
 
 interface KnownError {
-  /** Pattern for the error text, in which line breaks are replaced with spaces. */
+  /** Pattern that recognizes the error in Terraform's output. Line breaks there are first replaced with spaces. */
   readonly pattern: RegExp;
   readonly remedy: string;
 }

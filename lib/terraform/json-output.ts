@@ -62,7 +62,7 @@ export interface ResourceValues {
   readonly disable_api_termination?: boolean;
 }
 
-/** Text that identifies the plan's warning about a stopped instance, which our commands show to the user. */
+/** Text by which Terraform's warning about a stopped EC2 instance is recognized, so that it is shown to the user. */
 export const NOT_RUNNING = "is not running";
 
 export interface TerraformDiagnostic {

@@ -14,17 +14,17 @@ import { terraformBinary } from "./terraform-binary";
 
 /** Where Terraform stores the state of a stack. */
 export interface StateLocation {
-  /** Path or S3 URL, for messages. */
+  /** The state's location as shown in messages, such as a file path or an S3 URL. */
   readonly name: string;
   /** Whether reading the state needs the network and credentials. */
   readonly isRemote: boolean;
   /**
-   * Reads the cluster's output; undefined if nothing is deployed.
+   * Reads the description of the deployed cluster (in Terraform, a stack output); undefined if nothing is deployed.
    *
    * @throws {ExternalError} if the state cannot be read
    */
   readOutput(): Promise<unknown>;
-  /** Reads the resources of the whole stack. Missing if the target does not use a Terraform state. */
+  /** Reads all resources in the Terraform state. Absent for clusters that are deployed without a Terraform state. */
   readResources?(): Promise<readonly StateResource[]>;
 }
 
@@ -104,8 +104,9 @@ export function parseOutputJson(text: string, origin: string, remedy: string): u
 }
 
 /**
- * A state in S3. Terraform reads it, so that the same credentials are used as for deploys. It runs in a folder that
- * only has the backend configuration, so this also works in a new checkout, without a synthesized stack and providers.
+ * Returns a reader for a Terraform state in S3. It runs `terraform state pull`, and so uses the same credentials as a
+ * deploy. Terraform runs in a temporary folder with only the backend configuration, so no synthesized stack or provider
+ * is needed.
  */
 export function stateInBucket({ bucket, key, region }: AwsState): StateLocation {
   const name = `s3://${bucket}/${key}`;
@@ -126,7 +127,12 @@ export function stateInBucket({ bucket, key, region }: AwsState): StateLocation 
   }
 }
 
-/** The state of the user's own stack, in any backend and workspace. */
+/**
+ * Returns a reader for the Terraform state of a user's own CDKTF stack, in any backend and workspace.
+ *
+ * @param folder the folder of the synthesized stack
+ * @param select picks the output that describes the etcd cluster from all outputs of the stack
+ */
 export function stateOfStack(folder: string, select: typeof clusterOutput): StateLocation {
   const file = localStateFile(folder);
   if (file !== undefined) return stateInFile(file, select);
@@ -143,8 +149,8 @@ export function stateOfStack(folder: string, select: typeof clusterOutput): Stat
 }
 
 /**
- * Returns the path of a stack's local state file; undefined if only Terraform knows where the state is. Reading the
- * file directly needs neither Terraform nor providers.
+ * Returns the path of a synthesized stack's local state file, which can be read without Terraform or providers. Returns
+ * undefined if the stack configures no local path, uses workspaces, or has not been synthesized.
  */
 function localStateFile(folder: string): string | undefined {
   const configuration = join(folder, "cdk.tf.json");
@@ -160,7 +166,7 @@ function localStateFile(folder: string): string | undefined {
 
 interface StateSource {
   readonly name: string;
-  /** Advice for errors that `failureAdvice` does not know. */
+  /** The advice to show if reading the state fails, unless there is specific advice for Terraform's error. */
   readonly remedy: string;
   readonly folder: string;
   readonly env: NodeJS.ProcessEnv;

@@ -8,13 +8,19 @@ import { resolve } from "node:path";
 const VARIABLE = "CDKTF_ETCD_ERROR_FILE";
 const FILE = "step-error.txt";
 
-/** Returns the environment variable that makes the commands of provisioners write their error to `folder`. */
+/**
+ * Returns an environment variable to pass to Terraform. It makes a cdktf-etcd command that fails in a provisioner save
+ * its error message to a file in `folder`.
+ */
 export const stepEnvironment = (folder: string): NodeJS.ProcessEnv => ({ [VARIABLE]: resolve(folder, FILE) });
 
-/** Whether one of our commands runs this process through Terraform. */
+/** Whether this process runs in a provisioner of a Terraform run that cdktf-etcd itself started. */
 export const isStep = (): boolean => process.env[VARIABLE] !== undefined;
 
-/** Saves an error for the command that started Terraform, if {@link isStep}. Only the first error is kept. */
+/**
+ * Saves a provisioner's error message to a file, so that the cdktf-etcd command that started Terraform can report it.
+ * Only the first error is kept. Does nothing outside such a Terraform run.
+ */
 export function writeStepError(message: string): void {
   const { [VARIABLE]: file } = process.env;
   if (file === undefined) return;
@@ -25,7 +31,7 @@ export function writeStepError(message: string): void {
   }
 }
 
-/** Reads the error that {@link writeStepError} has saved; undefined if there is none. */
+/** Reads the error message that a failed provisioner saved with {@link writeStepError}; undefined if there is none. */
 export function readStepError(folder: string): string | undefined {
   const file = resolve(folder, FILE);
   const text = existsSync(file) ? readFileSync(file, "utf8") : "";

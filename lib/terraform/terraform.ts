@@ -21,7 +21,7 @@ import { parseOutputJson } from "./state";
 import { readStepError, stepEnvironment } from "./step-error";
 import { terraformBinary } from "./terraform-binary";
 
-/** Number of lines that are kept to report errors which are not JSON. */
+/** How many of Terraform's last plain-text (non-JSON) output lines are kept, to print them if it fails. */
 const KEPT_LINES = 60;
 
 /** The message to print for each Terraform command if it is silent for some time. */
@@ -31,24 +31,27 @@ const WAITING: Readonly<Record<string, string>> = {
 };
 const LONG_SILENCE_MS = 2000;
 
-/** How often new output is printed. */
+/** How often Terraform's log file is polled for new lines to print. */
 const OUTPUT_INTERVAL_MS = 50;
 
 /** Time after which the creation of an instance is reported as slow. Most instances start within half a minute. */
 const SLOW_INSTANCE_MS = 40_000;
 
 /**
- * Errors without a reason: one of our steps has failed, which has printed the reason itself, or Terraform was
- * interrupted.
+ * Terraform errors that are not printed, because they do not name a cause. They only say that a provisioner failed (it
+ * prints its own error), or that Terraform was interrupted.
  */
 const WITHOUT_REASON = ["local-exec provisioner error", "execution halted"];
 
-/** The error for each resource with `prevent_destroy`. They are summarized, because a cluster has many. */
+/**
+ * Terraform's error for a plan that would destroy a resource with `prevent_destroy`. It appears once per resource, so
+ * these errors are merged into one message.
+ */
 const PROTECTED = "Instance cannot be destroyed";
 
 /**
- * Warnings that are not printed. They are about outdated members, which our commands report as steps, or about options
- * that our commands use on purpose.
+ * Terraform warnings that are not printed. The check blocks warn about members that need an update, which cdktf-etcd
+ * reports itself. The remaining warnings are about options that it uses on purpose, such as `-target`.
  */
 const SUPPRESSED_WARNINGS = [
   "Check block assertion failed",
@@ -64,7 +67,7 @@ interface TerraformOptions {
   readonly folder: string;
   /** Folder for the plan and the logs. @default - `folder` */
   readonly runFolder?: string;
-  /** Variables for Terraform, in addition to the environment of this process. @default {} */
+  /** Environment variables for Terraform, in addition to those of this process. @default {} */
   readonly env?: NodeJS.ProcessEnv;
   /** Print everything that Terraform prints. @default false */
   readonly verbose?: boolean;
@@ -80,7 +83,7 @@ export interface Plan {
   /** Whether there is anything to apply. */
   readonly hasChanges: boolean;
   readonly summary: string;
-  /** The resources that change, except `terraform_data`, which only runs our own commands. */
+  /** The planned resource changes. Omits `terraform_data` resources, which only run cdktf-etcd commands. */
   readonly resources: readonly PlannedChange[];
 }
 
@@ -145,7 +148,7 @@ export class Terraform {
   /**
    * Applies the plan that {@link plan} has created.
    *
-   * @throws {ExternalError} if a step fails, or the state has changed since the plan
+   * @throws {ExternalError} if a resource or provisioner fails, or the state has changed since the plan
    */
   async apply(): Promise<void> {
     const [added, changed, destroyed] = countsOf(this.planned);
@@ -167,8 +170,8 @@ export class Terraform {
   }
 
   /**
-   * Runs a Terraform command with `-json`, and parses its output. Does not write a log, because the user's own stack
-   * can have secrets.
+   * Runs a Terraform command with `-json`, and returns its parsed output. The output is not saved to a log file,
+   * because it can contain secrets from the user's stack.
    */
   private async readJson(command: string, ...args: readonly string[]): Promise<unknown> {
     const { folder: cwd, signal } = this.options;
@@ -186,7 +189,7 @@ export class Terraform {
   /**
    * Runs a Terraform command, prints its progress, and collects its errors and planned changes.
    *
-   * @param awaited changes that may finish after the first Ctrl-C
+   * @param awaited resource changes that Terraform is allowed to finish before a first Ctrl-C interrupts it
    */
   private async run(args: readonly string[], awaited: readonly PlannedChange[] = []): Promise<Result> {
     const { verbose, signal } = this.options;
@@ -288,8 +291,8 @@ export class Terraform {
   }
 
   /**
-   * Returns a hint, once, if creating an instance is slow. The provider does not report the errors after which it
-   * retries.
+   * Returns a hint that AWS may lack capacity if an EC2 instance is slow to create, at most once. The AWS provider
+   * retries capacity errors silently, so the user would otherwise see no reason for the delay.
    */
   private slowInstanceHint({
     action,
@@ -351,11 +354,11 @@ interface Result {
   readonly exitCode: number | null;
   readonly errors: readonly TerraformDiagnostic[];
   readonly changes: readonly PlannedChange[];
-  /** Lines that are not JSON. */
+  /** The last lines of Terraform's output that were plain text instead of JSON. */
   readonly plain: readonly string[];
 }
 
-/** Counts the changes like Terraform, but omits `terraform_data`, as the table of changes does. */
+/** Counts the resources to add, change and destroy. As in Terraform, a replacement is both an add and a destroy. */
 function countsOf(changes: readonly PlannedChange[]): [add: number, change: number, destroy: number] {
   const count = (...actions: readonly string[]): number =>
     changes.filter(({ action }) => actions.includes(action)).length;

@@ -5,7 +5,7 @@ const loopback = new BlockList();
 loopback.addSubnet("127.0.0.0", 8, "ipv4");
 loopback.addAddress("::1", "ipv6");
 
-/** Whether only programs on the same machine can connect to this host. */
+/** Whether the host is `localhost` or a loopback IP address. */
 export function isLoopback(host: string): boolean {
   const version = isIP(host);
   if (version === 0) return /^localhost\.?$/i.test(host);

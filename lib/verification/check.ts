@@ -21,31 +21,31 @@ import type { TemporaryKeys } from "./temporary-keys";
 export type Outcome = "passed" | "warned" | "failed" | "skipped";
 
 /**
- * The machine-readable category of a finding: why a request failed, or a category that only checks use. The alarms are
- * `no-space` and `corrupt`.
+ * The machine-readable category of a health check's finding: either the reason why a request to etcd failed, or one of
+ * the values below. etcd's alarms NOSPACE and CORRUPT are reported as `no-space` and `corrupt`.
  */
 export type FindingKind =
   | ProblemKind
-  /** Skipped, because there is no status. `member-answers` or `authentication` reports the cause. */
+  /** Skipped, because the status request failed. The check `member-answers` or `authentication` reports why. */
   | "no-status"
   | "different-data"
   /** Skipped, because hashing a large database would pause requests, or no two hashes were comparable. */
   | "not-compared"
   /** The HTTP gateway was tested, and requires a password. */
   | "gateway-rejects-anonymous"
-  /** Skipped, because the cluster does not have what the check is about. */
+  /** Skipped, because the check does not apply, such as a certificate check on a cluster without TLS. */
   | "not-applicable"
   /** Passed, with figures that the verbose output shows for each member. */
   | "measurement"
-  /** A security check has no result. */
+  /** A security check could not be completed, for example because a request timed out. */
   | "unfinished";
 
 /** A finding of a check, about one member or about the cluster. */
 export interface Finding {
   readonly outcome: Outcome;
   /**
-   * The machine-readable category. Programs should use it, because the texts may change.
-   * @default - the check and the outcome say enough
+   * The machine-readable category of the finding. Match on this instead of `reason`, whose wording may change.
+   * @default - no category
    */
   readonly kind?: FindingKind | undefined;
   /** The affected endpoint; `undefined`: the whole cluster. */
@@ -72,7 +72,10 @@ export const skipped = (reason: string, endpoint?: Endpoint): Finding => ({
 
 export const notApplicable = (reason: string): Finding => ({ ...skipped(reason), kind: "not-applicable" });
 
-/** Creates the finding for a security check that got no result. It becomes a warning, unless another check fails. */
+/**
+ * Creates the finding for a security check that could not be completed. The final report shows it as a warning, or as
+ * skipped if any check has failed.
+ */
 export const unfinished = (
   reason: string,
   remedy = "Check again, with a longer --call-timeout.",
@@ -93,7 +96,10 @@ export const permanentFailure = (reason: string, remedy?: string, endpoint?: End
   permanent: true,
 });
 
-/** One endpoint during a verification. All checks share the requests, so each is sent once. No promise rejects. */
+/**
+ * A member that is being verified: its client, and its responses to the requests that all health checks share. Each
+ * request is sent at most once. Failures are returned as values, so the promises never reject.
+ */
 export interface CheckedMember {
   readonly endpoint: Endpoint;
   readonly client: MemberClient;
@@ -113,28 +119,28 @@ export interface CheckContext extends HashOptions, ProbeOptions {
   readonly members: readonly CheckedMember[];
   /** IDs of the checks that the user has asked for by name. @default - none */
   readonly namedChecks?: readonly string[] | undefined;
-  /** The responses of all endpoints: settles with the slowest one. */
+  /** The status and the member list from every endpoint. Resolves when all of these requests have ended. */
   readonly facts: Promise<readonly MemberFacts[]>;
   readonly keys: TemporaryKeys;
   /** The prefix of all keys that the checks write; ends with a slash. */
   readonly keyPrefix: string;
   readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
-  /** The user for all requests; `undefined`: none, or the common name of the client certificate. */
+  /** The etcd user that the checks log in as; `undefined` if they are anonymous or use only a client certificate. */
   readonly userName: string | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
 /** One check of a cluster. `checks/index.ts` lists all checks. */
 export interface Check {
-  /** Stable ID in kebab-case, for programs and the options `checks` and `skip`. */
+  /** The check's stable kebab-case ID, used in machine-readable output and to select or skip the check. */
   readonly id: string;
-  /** A noun phrase that fits each outcome, such as `disk latency`. */
+  /** The check's title in reports: a noun phrase that suits both success and failure, such as `disk latency`. */
   readonly title: string;
   /** Returns why the check does not apply; `undefined` if it does. */
   readonly skip?: (context: CheckContext) => string | undefined;
   /**
-   * Performs the check and returns its findings. Checks run in parallel; only `same-data` runs after them. Rejects only
-   * because of a bug.
+   * Performs the check and returns its findings. Problems of the cluster are findings too, so a rejection means a bug.
+   * All checks run in parallel, except the data consistency check, which runs last.
    */
   readonly run: (context: CheckContext) => Promise<Finding[]>;
 }
@@ -144,27 +150,28 @@ interface RespondingMember {
   readonly status: MemberStatus;
 }
 
-/** The endpoints that responded. `member-answers` reports the others. */
+/** Returns the endpoint and status of each member whose status request succeeded. */
 export function respondingMembers(facts: readonly MemberFacts[]): RespondingMember[] {
   return facts.flatMap(({ endpoint, status }) => (status.ok ? [{ endpoint, status: status.value }] : []));
 }
 
-/**
- * Whether the members report different cluster IDs. Such members cannot be compared, and `same-cluster` reports them.
- */
+/** Whether the members report more than one cluster ID, in which case comparing their state is meaningless. */
 export const areInDifferentClusters = (members: readonly RespondingMember[]): boolean =>
   new Set(members.map(({ status }) => status.clusterId)).size > 1;
 
 export const differentClusters: Finding = skipped("the endpoints belong to different clusters");
 
-/** The finding for a failed request. Only `authentication` reports problems with the user. */
+/**
+ * Converts a failed etcd request to a `failed` finding. Login and permission errors become `skipped` instead, because
+ * the `authentication` check already reports them.
+ */
 export function requestFailure(what: string, problem: EndpointProblem): Finding {
   const { message, remedy, kind } = problem;
   const reason = `${what}: ${message}`;
   return { ...(isAboutUser(kind) ? skipped(reason) : failed(reason, remedy)), kind };
 }
 
-/** The labels of the members, grouped by `key`. */
+/** Groups per-member items by `key`, and returns the display names of the members in each group. */
 export function groupLabels<T extends { readonly endpoint?: Endpoint | undefined }>(
   items: readonly T[],
   key: (item: T) => string,
@@ -173,7 +180,7 @@ export function groupLabels<T extends { readonly endpoint?: Endpoint | undefined
   return new Map(groups.map(([value, same]) => [value, same.map(({ endpoint }) => endpoint?.label ?? "")]));
 }
 
-/** Formats pairs of a value and the members that have it: `a and b: x; c: y`. */
+/** Formats which members have which value, such as `etcd-1 and etcd-2: 3.6.1; etcd-3: 3.5.21`. */
 export function describeGroups(groups: Iterable<readonly [string, readonly string[]]>): string {
   return Array.from(groups, ([value, labels]) => `${joinAnd(labels)}: ${value}`).join("; ");
 }
@@ -193,13 +200,16 @@ export async function checkAll(
   return (await Promise.all(findings)).flat();
 }
 
-/** The finding that skips a member without a status. `member-answers` reports the cause. */
+/** The `skipped` finding that a check returns for a member whose status request failed. */
 export const noResponse: Finding = { ...skipped("does not respond"), kind: "no-status" };
 
 /** Whether the status request failed for a reason other than authentication or permissions. */
 export const isSilent = (status: StatusAnswer): boolean => !status.ok && !isAboutUser(status.problem.kind);
 
-/** Checks each member that returns its status, without waiting for the others. */
+/**
+ * Runs `check` on each member as soon as its status arrives, and returns all findings. A member whose status request
+ * fails gets a `skipped` finding.
+ */
 export function checkEach(
   context: CheckContext,
   check: (member: CheckedMember, status: MemberStatus, index: number) => MemberFindings,
@@ -221,7 +231,10 @@ export function checkTogether(
   };
 }
 
-/** Checks each member by its metrics, without waiting for the others. Members without metrics are skipped. */
+/**
+ * Runs `check` on each member's Prometheus metrics in parallel, and returns all findings. A member that returns no
+ * metrics gets a `skipped` finding.
+ */
 export function checkEachByMetrics(
   context: CheckContext,
   check: (metrics: Metrics, status: MemberStatus) => MemberFindings,
@@ -240,7 +253,12 @@ export async function allMetrics({ members }: CheckContext): Promise<Metrics[]> 
   return answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
 }
 
-/** Checks the peer ports of each member that responds, even if it rejects the user. */
+/**
+ * Probes the peer ports of each responding member, runs `check` on the results, and returns all findings. A member that
+ * answers with a login or permission error counts as responding.
+ *
+ * @param ifUnknown creates the finding for a member whose peer URLs are unknown
+ */
 export function checkPeerPorts(
   context: CheckContext,
   check: (ports: readonly PeerPort[]) => MemberFindings,
@@ -253,9 +271,7 @@ export function checkPeerPorts(
   });
 }
 
-/**
- * Returns a skipped finding if the alarm NOSPACE is active, because writes then fail. `no-alarms` reports the alarm.
- */
+/** Returns a `skipped` finding if etcd's NOSPACE alarm is active, for checks that need a writable database. */
 export function skipIfFull({ alarms }: MemberStatus): Finding | undefined {
   return alarms.some(({ type }) => type === "NOSPACE") ? skipped("the alarm NOSPACE is active") : undefined;
 }

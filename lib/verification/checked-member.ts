@@ -7,7 +7,10 @@ import { peerUrlsOf, probePeerPort } from "./probes/ports";
 import { probeTls } from "./probes/tls-handshake";
 import type { Session } from "./session";
 
-/** Requests the status and the member list now. The other requests are sent when a check needs them. */
+/**
+ * Starts requesting a member's status and member list, and returns the pending responses for the health checks to
+ * share. Metrics and TLS handshakes are requested only when a check first needs them.
+ */
 export function askMember(client: MemberClient, session: Session, options: ClusterConnection): CheckedMember {
   const { endpoint } = client;
   const { probeOptions } = session;

@@ -14,8 +14,8 @@ interface Chain {
 }
 
 /**
- * Returns the expiry and renewal dates of the members' certificates, our client certificate, and their CAs. Shares the
- * handshakes of the selected checks.
+ * Returns the expiry and renewal dates of the members' certificates, our client certificate, and their CAs. Server and
+ * peer certificates are included only if their check is in `checks`, so that no extra TLS handshake is needed.
  */
 export async function certificateExpiries(
   { members, tls, expectation }: CheckContext,

@@ -1,7 +1,10 @@
 import type { Address, ProblemKind, TlsOptions, UserCredentials } from "../client";
 import { UsageError, type Diagnostic } from "../common/errors";
 
-/** The cluster, as exactly one of `endpoints` and `expectation`. */
+/**
+ * Identifies the cluster to check: either by its client URLs (`endpoints`), or by a description of the members that it
+ * should have (`expectation`).
+ */
 export type ClusterEndpoints =
   | {
       /** Endpoints of any etcd cluster, for example `http://127.0.0.1:2379`. */
@@ -28,8 +31,8 @@ export type ClusterConnection = ClusterEndpoints & {
   readonly tls?: TlsOptions | undefined;
   /**
    * Whether the cluster may be in a private network that this machine cannot reach. If so, and no endpoint can be
-   * reached, the verdict is `unreachable` instead of `unhealthy`. A server that is not etcd, such as a proxy for the
-   * whole network, then counts as not reachable. So does a peer port that accepts no connection within a second.
+   * reached, the cluster is reported as `unreachable` instead of `unhealthy`. An endpoint counts as unreachable even if
+   * a non-etcd server, such as a proxy, answers. Connections to peer ports time out after one second.
    * @default false
    */
   readonly privateNetwork?: boolean | undefined;
@@ -40,8 +43,9 @@ export type ClusterConnection = ClusterEndpoints & {
    */
   readonly connectTo?: ((endpoint: string) => Address | undefined) | undefined;
   /**
-   * Why an endpoint cannot be reached, if the caller knows the reason, for example a closed tunnel.
-   * @default - the error of the connection
+   * Returns why an endpoint cannot be reached, if the caller knows, for example because its tunnel has closed. The
+   * report shows this reason instead of the connection error.
+   * @default - the connection error is reported
    */
   readonly tunnelFailure?: ((endpoint: string) => TunnelFailure | undefined) | undefined;
   /**
@@ -49,9 +53,7 @@ export type ClusterConnection = ClusterEndpoints & {
    * @default - none, or the common name of the client certificate
    */
   readonly user?: UserCredentials | undefined;
-  /**
-   * Cancels all requests. The promise rejects with the signal's reason, after the keys that were written are removed.
-   */
+  /** Cancels the operation, which removes any test keys that it wrote and then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 };
 
@@ -68,7 +70,7 @@ export interface TunnelFailure {
 /** The state of the backups that cdktf-etcd manages. */
 export interface BackupReport {
   readonly location: string;
-  /** Whether the members take backups by themselves. */
+  /** Whether the members take a backup automatically every hour. */
   readonly isHourly: boolean;
   readonly latest?: {
     readonly name: string;
@@ -121,11 +123,11 @@ export interface ExpectedMember {
   readonly installedAt?: string | undefined;
 }
 
-/** The expected cluster. */
+/** The members and settings that a cluster should have. Verification compares the running cluster with them. */
 export interface ClusterExpectation {
   /** The name of the cluster, as shown in the report. */
   readonly clusterName?: string | undefined;
-  /** Where the cluster is, for the verdict, e.g. `on AWS`. @default - omitted */
+  /** Where the cluster runs, as shown in the report's summary line, such as `on AWS`. @default - omitted */
   readonly location?: string | undefined;
   readonly members: readonly ExpectedMember[];
   /**
@@ -139,41 +141,48 @@ export interface ClusterExpectation {
    */
   readonly learners?: readonly string[] | undefined;
   /**
-   * Returns how to start a member that is not running.
-   * @default - start etcd on the member, or correct the endpoint
+   * Returns advice on starting the named member, shown if its endpoint refuses connections.
+   * @default - general advice to start etcd or correct the endpoint
    */
   readonly startRemedy?: ((memberName: string) => string) | undefined;
   /**
-   * How to replace certificates that are not valid at this time.
-   * @default - replace their files
+   * The advice to show for certificates that have expired, expire soon or are not yet valid.
+   * @default - general advice, such as to replace the certificate file
    */
   readonly certificateRemedies?: CertificateRemedies | undefined;
   /**
-   * Additional members that are still joining. They are not checked, and may be in the member list.
+   * Members that are still joining the cluster, in addition to `members`. They are not checked, and their entries in
+   * etcd's member list are ignored.
    * @default - none
    */
   readonly joining?: readonly ExpectedMember[] | undefined;
   /**
-   * Users with which members join the cluster. If authentication is enabled, they need the role root.
+   * The etcd users that the members log in as to take backups and join the cluster. If authentication is enabled, each
+   * must have the root role and no password.
    * @default - none
    */
   readonly memberUsers?: readonly string[] | undefined;
-  /** Whether authentication must be enabled. @default - not compared */
+  /** Whether etcd authentication should be enabled (`true`) or disabled (`false`). @default - not compared */
   readonly auth?: boolean | undefined;
-  /** Whether `roll` has yet to apply {@link auth} and {@link release}, so that differences only warn. @default false */
+  /**
+   * Whether the `roll` command (a rolling update) has yet to apply the definition. If so, a cluster that does not match
+   * {@link auth} or {@link release} gets a warning instead of a failure.
+   * @default false
+   */
   readonly isRollPending?: boolean | undefined;
   /** Whether `cdktf-etcd pki` has issued the members' certificates. @default - unknown */
   readonly hasManagedPki?: boolean | undefined;
   /**
-   * Returns a client certificate without a common name, and its key, with which the HTTP gateway is tested.
+   * Returns the client certificate and key for testing whether etcd's HTTP gateway rejects anonymous requests. The
+   * certificate must have no common name.
    * @default - the certificate in `tls`, if it has no common name
    */
   readonly gatewayClient?: (() => Pick<TlsOptions, "cert" | "key"> | undefined) | undefined;
 }
 
 /**
- * Advice for replacing certificates, keyed by the fault of a member's certificate. `client` is for a client certificate
- * that expires.
+ * The advice to show for each validity problem of a member's certificate. The key `client` holds the advice for a
+ * client certificate that has expired or expires soon.
  */
 export type CertificateRemedies = {
   readonly [Fault in "expired" | "not-yet-valid" | "outdated-ca" | "client"]?: string | undefined;

@@ -8,16 +8,16 @@ import type { FindingKind, Outcome } from "./check";
  */
 export type Verdict = "healthy" | "unhealthy" | "unreachable";
 
-/** One row of the status table. */
+/** The result of a status request to one endpoint, like a row of `etcdctl endpoint status`. */
 export interface EndpointStatus {
   readonly endpoint: string;
-  /** Name of the member, if the expectation gave one. */
+  /** The member's name; `undefined` if the cluster was specified only by its endpoint URLs. */
   readonly member: string | undefined;
   /** The member's status; `undefined` if the endpoint did not return it. */
   readonly status: MemberStatus | undefined;
-  /** Why there is no status. */
+  /** Why the status request failed; `undefined` if it succeeded. */
   readonly problem: StatusProblem | undefined;
-  /** Time until the response or the error. */
+  /** How long the status request took to succeed or fail, in milliseconds. */
   readonly tookMs: number;
 }
 
@@ -26,7 +26,7 @@ export interface StatusProblem {
   /** A description of the problem for people. The wording may change. */
   readonly message: string;
   readonly remedy: string | undefined;
-  /** The original error message of the client. */
+  /** The original error message from the etcd client library. */
   readonly detail: string;
 }
 
@@ -34,8 +34,8 @@ export interface StatusProblem {
 export interface CheckResult {
   readonly outcome: Outcome;
   /**
-   * The machine-readable category. Programs should use it, because the texts may change.
-   * @default - the check and the outcome say enough
+   * The machine-readable category of the result. Match on this instead of `reason`, whose wording may change.
+   * @default - no category
    */
   readonly kind?: FindingKind | undefined;
   readonly member: string | undefined;
@@ -57,7 +57,10 @@ export interface CheckReport {
 
 export interface CertificateExpiry {
   readonly purpose: "server" | "peer" | "client" | "client CA" | "peer CA";
-  /** Name of the member or the client; for a CA, of the cluster. Without names, the endpoint or the common name. */
+  /**
+   * Who the certificate belongs to: a member's name or endpoint, or a client's common name. For a CA, this is the
+   * cluster's name if known, and otherwise the CA's common name.
+   */
   readonly owner: string;
   readonly expiresAt: Date;
   /** When the certificate is due for renewal. */
@@ -73,7 +76,11 @@ export interface VerificationReport {
   readonly endpoints: readonly EndpointStatus[];
   /** The report of each selected check, in the order of `allChecks`. */
   readonly checks: readonly CheckReport[];
-  /** The certificates in use. An owner can have several for one purpose. @default - none */
+  /**
+   * The expiry and renewal dates of the server, peer, client and CA certificates in use. A member with several peer
+   * URLs can have several peer entries.
+   * @default - none
+   */
   readonly certificates?: readonly CertificateExpiry[] | undefined;
   /** When the latest backup was taken. @default - there is none, or backups were not checked */
   readonly latestBackupAt?: Date | undefined;
@@ -99,12 +106,13 @@ export interface PrinterOptions {
    */
   readonly verbose?: boolean | undefined;
   /**
-   * Print the verdict, then the problems, and no table of members: for the log of a deploy, whose end may be cut off.
+   * Print the overall result first, followed by the problems, and omit the table of members. Meant for deploy logs,
+   * whose end may be cut off.
    * @default false
    */
   readonly verdictFirst?: boolean | undefined;
   /**
-   * Lines to print directly before the verdict.
+   * Extra lines to print directly before the line that says whether the cluster is healthy.
    * @default - none
    */
   readonly notes?: readonly string[] | undefined;

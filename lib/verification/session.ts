@@ -18,7 +18,7 @@ export interface Session {
 }
 
 /**
- * Opens the clients, passes them to `use`, and closes them in the end.
+ * Opens an etcd client for each endpoint, runs `use` with these clients, and closes them afterwards.
  *
  * @throws UsageError if the options are wrong
  */
@@ -72,7 +72,10 @@ export async function withSession<T>(
   }
 }
 
-/** Rewrites a problem with what the caller knows: that a tunnel has failed, or how to start a stopped member. */
+/**
+ * Improves a connection error with details from `options`: why the endpoint's tunnel failed, or how to start the member
+ * if it refuses connections.
+ */
 function withKnownCause(
   problem: EndpointProblem,
   { url, label }: Endpoint,

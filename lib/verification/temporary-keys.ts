@@ -8,8 +8,8 @@ export const verificationPrefix = "/cdktf-etcd/verify/";
 export const randomKeyPrefix = (): string => `${verificationPrefix}${randomBytes(8).toString("hex")}/`;
 
 /**
- * The TTL of the keys' leases, as a multiple of the call timeout. The keys are read when the slowest member has written
- * its own, which can take several call timeouts.
+ * The lease TTL of the test keys that `verify` writes, as a multiple of the request timeout. The keys are read back
+ * only after the write to the slowest member has ended, which can take several timeouts.
  */
 const TTL_IN_CALL_TIMEOUTS = 12;
 
@@ -21,7 +21,7 @@ export class TemporaryKeys {
   constructor(private readonly callTimeoutMs: number) {}
 
   /**
-   * Writes an empty key with a new lease through this member. Does nothing after `remove`.
+   * Writes `key` with an empty value and a new lease through this member. Does nothing once `remove()` was called.
    *
    * @throws EndpointProblem
    */
@@ -38,7 +38,7 @@ export class TemporaryKeys {
     await member.call((etcd, options) => etcd.kv.put(request, options));
   }
 
-  /** Revokes the leases, which deletes the keys. If that fails, they expire. */
+  /** Deletes the temporary keys by revoking their leases. Errors are ignored, because the leases expire anyway. */
   async remove(): Promise<void> {
     this.isRemoved = true;
     await Promise.all(this.revocations.map((revoke) => settle(revoke())));

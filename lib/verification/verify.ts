@@ -26,7 +26,7 @@ interface CheckOptions extends HashOptions {
    */
   readonly checks?: "all" | readonly string[] | undefined;
   /**
-   * IDs of checks to skip, except `auth-setting` and those that always run.
+   * IDs of the checks to skip. `member-answers`, `no-alarms`, `authentication` and `auth-setting` cannot be skipped.
    * @default - none
    */
   readonly skip?: readonly string[] | undefined;
@@ -35,13 +35,16 @@ interface CheckOptions extends HashOptions {
    * @default false
    */
   readonly strict?: boolean | undefined;
-  /** Reads the backups to check. @default - backups are not checked */
+  /**
+   * Returns the state of the cluster's backups, to check their age and integrity.
+   * @default - backups are not checked
+   */
   readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
 }
 
 /**
- * Connects to every endpoint through etcd3, and runs the checks in `checks/index.ts` once. Writes only keys with a
- * random prefix, and removes them.
+ * Runs the health checks once against every endpoint of a cluster, using the etcd3 client. It writes only test keys
+ * under a random prefix, which it removes afterwards.
  *
  * @returns a report, even if the cluster is unhealthy or unreachable
  * @throws UsageError if the options are wrong
@@ -52,10 +55,11 @@ export async function verify(options: VerifyOptions): Promise<VerificationReport
 }
 
 /**
- * Runs all checks once, with clients that are already open. `same-data` runs last, because it blocks the requests of
- * the other checks.
+ * Runs the given health checks once with clients that are already open, and returns the report. The data consistency
+ * check runs last, because hashing would block the requests of the other checks.
  *
- * @param isFinal gets the report of the other checks; if the caller will try again, the data is not compared
+ * @param isFinal called with the report so far, before the data consistency check. A caller that is going to retry
+ * returns false to omit that expensive check.
  */
 export async function verifyOnce(
   session: Session,
@@ -132,7 +136,10 @@ export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Chec
   return allChecks.filter((check) => REQUIRED_CHECKS.includes(check) || wanted.includes(check.id));
 }
 
-/** Sends the first requests and returns at once, so that each check waits only for the responses that it needs. */
+/**
+ * Starts requesting each member's status and member list, and returns the context that all health checks share. Does
+ * not await the responses, so that each check waits only for those that it needs.
+ */
 function startRequests(session: Session, options: VerifyOptions): CheckContext {
   const members = session.members.map((client) => askMember(client, session, options));
   const namedChecks = options.checks === "all" ? undefined : options.checks;
@@ -181,8 +188,9 @@ async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> 
 }
 
 /**
- * Sets the outcome of each check. Unfinished results become warnings, and with `strict`, warnings become failures.
- * After a failure, such as a lost quorum, unfinished checks stay skipped: their warnings would hide the cause.
+ * Returns the checks with their overall outcome, which is the worst of their results. A "could not be checked" result
+ * becomes a warning, unless any check has failed: such warnings would distract from the cause, such as a lost quorum.
+ * With `strict`, warnings become failures.
  */
 function withFinalOutcomes(runs: readonly CheckRun[], { strict = false }: VerifyOptions): CheckReport[] {
   const hasFailed = runs.some(({ results }) => results.some(({ outcome }) => outcome === "failed"));
@@ -198,7 +206,10 @@ function withFinalOutcomes(runs: readonly CheckRun[], { strict = false }: Verify
   });
 }
 
-/** Corrects the reason "does not respond" for members that reject the user. `authentication` reports the remedy. */
+/**
+ * Corrects findings that say "does not respond" about a member that did respond, but with a login or permission error.
+ * Their message becomes "requires a user who can read the status".
+ */
 async function explainSkipped(findings: readonly Finding[], { facts }: CheckContext): Promise<Finding[]> {
   const rejecting = (await facts).filter(({ status }) => !status.ok && isAboutUser(status.problem.kind));
   const isAboutRejectingMember = (finding: Finding): boolean =>

@@ -39,9 +39,9 @@ const firstRetryMs = 1000;
 const longestRetryMs = 15_000;
 
 /**
- * Waits until the cluster is healthy. Polls the status of each member, and runs all checks when every member has a
- * leader. Repeats this until the checks pass, the time is up, or waiting cannot help. Only then does it compare
- * the data.
+ * Waits until the cluster is healthy. Polls the members until each has a leader, then runs the health checks. Repeats
+ * this until the checks pass, the timeout expires, or a failure occurs that waiting cannot fix. The expensive data
+ * consistency check runs only in the last attempt.
  *
  * @returns the last report, healthy or not
  * @throws UsageError if the options are wrong
@@ -71,7 +71,7 @@ export async function waitUntilHealthy(options: WaitOptions): Promise<Verificati
 
 interface Deadlines {
   readonly until: number;
-  /** The deadline while no endpoint has been reached. Afterwards, it is the same as `until`. */
+  /** When to give up if no endpoint has been reached. Once one is reached, this is set to the overall deadline. */
   unreachableUntil: number;
 }
 
@@ -114,7 +114,7 @@ const isPermanent = (report: VerificationReport): boolean =>
     results.some(({ outcome, permanent }) => outcome === "failed" && permanent),
   );
 
-/** Reports a change of the state, and returns whether the member is healthy. */
+/** Takes a member's status response, emits a progress event if its state changed, and returns whether it is healthy. */
 type Reporter = (endpoint: Endpoint, answer: StatusAnswer) => boolean;
 
 function progressReporter(onProgress: WaitOptions["onProgress"]): Reporter {

@@ -4,27 +4,24 @@ import { isIPv6 } from "node:net";
 import { counted } from "../common/messages";
 import { DAY_MS } from "../common/time";
 
-/**
- * How long before its expiry a certificate is due for renewal. This leaves time to replace the certificates, and for a
- * second attempt.
- */
+/** How long before its expiry a certificate is due for renewal. This leaves time to retry a failed renewal. */
 export const EXPIRES_SOON_MS = 30 * DAY_MS;
 /**
- * How long before its expiry a CA is due for renewal. Replacing a CA takes two rollouts to all members and clients.
- * Certificates expire with their CA at the latest.
+ * How long before its expiry a CA is due for renewal. The period is long, because replacing a CA takes two rollouts to
+ * all members and clients, and all certificates that it signed stop working when it expires.
  */
 export const CA_EXPIRES_SOON_MS = 180 * DAY_MS;
 
 export const validFrom = (certificate: X509Certificate): Date => new Date(certificate.validFrom);
 export const expiresAt = (certificate: X509Certificate): Date => new Date(certificate.validTo);
 
-/** How far our certificates are backdated. The clock of the machine that issues them may be ahead. */
+/** How far the start of an issued certificate's validity is backdated, in case the issuing machine's clock is ahead. */
 export const BACKDATED_MS = 3_600_000;
 
 /**
- * The `tls.lifetime` with which a certificate was issued, in milliseconds. That is its validity period without the
- * backdating. `tls.lifetime` is at least a minute, so if less would remain, the certificate is from a different CA, and
- * its whole period is returned.
+ * Returns a certificate's lifetime in milliseconds: its validity period minus the hour by which cdktf-etcd backdates
+ * certificates. If less than a minute would remain, returns the whole period, because cdktf-etcd never issues such
+ * short-lived certificates.
  */
 export function lifetimeOf(certificate: X509Certificate): number {
   const validMs = +expiresAt(certificate) - +validFrom(certificate);
@@ -44,7 +41,7 @@ export function renewalOf(certificate: X509Certificate, soonMs = EXPIRES_SOON_MS
   return new Date(+expiresAt(certificate) - Math.min(soonMs, lifetimeOf(certificate) / 3));
 }
 
-/** Whether the certificate should be renewed: see {@link renewalOf}. */
+/** Whether the certificate is due for renewal: it expires within `soonMs`, and is in the last third of its lifetime. */
 export function expiresSoon(certificate: X509Certificate, now: Date, soonMs = EXPIRES_SOON_MS): boolean {
   return now > renewalOf(certificate, soonMs);
 }
@@ -60,7 +57,7 @@ export function timeUntil(end: Date, now: Date): string {
   return hours < 24 ? counted(hours, "hour") : counted(Math.floor(hours / 24), "day");
 }
 
-/** The common name, or the whole name if there is none. */
+/** Returns the common name (CN) of a distinguished name, or the whole distinguished name if it has no CN. */
 function shortName(distinguishedName: string): string {
   return /^CN=(.*)$/m.exec(distinguishedName)?.[1] ?? distinguishedName.replaceAll("\n", ", ");
 }
@@ -94,7 +91,7 @@ export function keyOf({ publicKey }: X509Certificate): string {
   return details?.modulusLength === undefined ? type : `${type.toUpperCase()} ${details.modulusLength}`;
 }
 
-/** Whether this CA, and not one with the same name, signed the certificate. */
+/** Whether `ca` signed the certificate. Verifies the signature, because two CAs can have the same name. */
 export const isSignedBy = (certificate: X509Certificate, ca: X509Certificate): boolean =>
   certificate.checkIssued(ca) && certificate.verify(ca.publicKey);
 

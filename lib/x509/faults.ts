@@ -12,7 +12,7 @@ export interface Fault {
   readonly message: string;
 }
 
-/** Extended key usages: https://www.rfc-editor.org/rfc/rfc5280#section-4.2.1.12 */
+/** The OIDs of the extended key usages for TLS: https://www.rfc-editor.org/rfc/rfc5280#section-4.2.1.12 */
 const USAGES = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
 const ANY_USAGE = "2.5.29.37.0";
 export type Usage = keyof typeof USAGES;
@@ -34,9 +34,9 @@ export interface Requirements {
 }
 
 /**
- * Why the other side of a connection would reject a certificate, the most important reason first.
+ * Returns the reasons why a TLS client or server would reject a certificate, the most important first.
  *
- * @param chain the certificate, followed by those of its CAs that are sent with it
+ * @param chain the certificate, followed by the CA certificates that are sent with it
  */
 export function faultsOf(
   [certificate, ...others]: readonly X509Certificate[],
@@ -67,8 +67,8 @@ function timeFault(certificate: X509Certificate, now: Date): Fault | undefined {
 }
 
 /**
- * Returns a fault if the certificate is not valid for all hosts. Like Go and therefore etcd, this ignores the common
- * name.
+ * Returns a fault if any of the hosts is not covered by the certificate's subject alternative names. The common name is
+ * ignored, as it is by Go and therefore etcd.
  */
 function nameFault(certificate: X509Certificate, hosts: readonly string[]): Fault | undefined {
   const wrong = hosts.filter((host) =>
@@ -99,15 +99,16 @@ export function missingUsages({ keyUsage }: X509Certificate, required: readonly 
 }
 
 /**
- * Minimum key sizes of the CA/Browser Forum and NIST:
+ * The minimum size of an RSA key, as required by the CA/Browser Forum and NIST:
  * https://cabforum.org/working-groups/server/baseline-requirements/requirements/#615-key-sizes
  */
 const MIN_RSA_BITS = 2048;
 const SHORT_CURVE = /1\d\d|224/;
 
 /**
- * Signature algorithms in DER that Go, and therefore etcd and etcdctl, rejects (https://go.dev/doc/go1.18#sha1). Node
- * only reports the algorithm since 24.9.
+ * Maps the DER-encoded OIDs of insecure signature algorithms to their hash names. Go, and therefore etcd, rejects them
+ * (https://go.dev/doc/go1.18#sha1). Certificates are searched for these bytes, because Node before 24.9 does not expose
+ * the signature algorithm.
  */
 const BROKEN_SIGNATURES = {
   "\x2a\x86\x48\x86\xf7\x0d\x01\x01\x04": "MD5",

@@ -12,29 +12,33 @@ import { certificatesIn, privateKeyIn } from "./pem";
 export interface PemFile {
   /** How messages name the file, for example `--key client.key`. */
   readonly title: string;
-  /** The path as it was given, for the commands in remedies. */
+  /** The file's path as the user gave it, for use in the shell commands that error messages suggest. */
   readonly path: string;
   readonly content: Buffer;
 }
 
 export interface FileProblem extends Diagnostic {
   readonly kind: "missing" | "unreadable" | "encrypted" | "unusable" | "wrong-key" | Fault["kind"];
-  /** The file that is missing. */
+  /** The file's path. Set only if the problem is that the file does not exist. */
   readonly path?: string;
-  /** The message, split into the file's title and the rest. Set only if the message begins with the title. */
+  /**
+   * The error message in two parts: the file (`--key client.key`) and what is wrong with it (`does not exist`). Absent
+   * for messages that do not have this form.
+   */
   readonly about?: { readonly title: string; readonly fault: string };
 }
 
 /**
- * Creates a problem whose message is the file's title, followed by the fault.
+ * Creates the description of a problem with a certificate or key file. Its message is `title` followed by `fault`.
  *
+ * @param title names the file, for example `--key client.key`
  * @param fault for example `does not exist`
  */
 export function problemOf(kind: FileProblem["kind"], title: string, fault: string, remedy = ""): FileProblem {
   return { kind, message: `${title} ${fault}`, about: { title, fault }, remedy };
 }
 
-/** Combines problems into the message and the remedy of one error. Consecutive problems can share a remedy. */
+/** Combines several problems into one multi-line error. Consecutive problems with the same remedy show it once. */
 export function summarize(problems: readonly Diagnostic[]): Diagnostic {
   const lines = problems.flatMap(({ message, remedy }, index) =>
     remedy === problems[index + 1]?.remedy ? [message] : [message, `  ${remedy.replaceAll("\n", "\n  ")}`],
@@ -73,12 +77,12 @@ function readingRemedy(path: string, code: string | undefined): string {
     : "correct the path";
 }
 
-/** The file name for a corrected copy: `client.pem` -> `client-new.pem` */
+/** Returns the file name to suggest for a file's replacement: `client.pem` becomes `client-new.pem`. */
 function newFile(path: string, extension = /\.\w+$/.exec(path)?.[0] ?? ""): string {
   return `${path.replace(/\.\w+$/, "")}-new${extension}`;
 }
 
-/** The files of a connection. If a file could not be read, its value is the problem. */
+/** The CA, certificate and key files for a TLS connection. Each holds the file, or why it could not be read. */
 export interface PemFiles {
   readonly ca?: PemFile | FileProblem | undefined;
   readonly cert?: PemFile | FileProblem | undefined;
@@ -86,7 +90,10 @@ export interface PemFiles {
   readonly peerCa?: PemFile | FileProblem | undefined;
 }
 
-/** Why connections with these files would fail before they reach a member. */
+/**
+ * Validates TLS files without connecting. Returns a problem for each file that is unreadable, encrypted or not PEM, and
+ * for a key that does not match the certificate.
+ */
 export function tlsProblems({ ca, cert, key, peerCa }: PemFiles): FileProblem[] {
   const authorities = [ca, peerCa].flatMap((file) => fileProblems(file, "certificate"));
   const pair = [...fileProblems(cert, "certificate"), ...fileProblems(key, "private key")];
@@ -117,8 +124,8 @@ function fileProblems(
 }
 
 /**
- * Returns a problem if the private key does not belong to the certificate. Like etcd, expects the certificate of the
- * key first, followed by those of its CAs.
+ * Returns a problem if the private key does not match the first certificate in `cert`. etcd requires the leaf
+ * certificate to come first, before any CA certificates.
  */
 function matchProblems(cert: PemFile, key: PemFile): FileProblem[] {
   const [first, ...others] = certificatesIn(cert.content);
@@ -134,7 +141,7 @@ function matchProblems(cert: PemFile, key: PemFile): FileProblem[] {
   return [problemOf("wrong-key", key.title, `does not belong to ${cert.title}`, remedy)];
 }
 
-/** Why the other side of a connection would reject a certificate. */
+/** Returns the reasons why a TLS client or server would reject the certificate in this file, each with a remedy. */
 export function certificateProblems(
   { title, path, content }: PemFile,
   requirements: Requirements,
@@ -157,7 +164,7 @@ export function certificateProblems(
 
 /**
  * Returns an `openssl req` command that creates a new key and a signing request to replace the certificate. Keeps the
- * subject, which is the name of an etcd user for client certificates.
+ * subject, because etcd takes the user name from a client certificate's common name.
  */
 function requestCommand(
   certificate: X509Certificate,

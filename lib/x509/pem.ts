@@ -9,8 +9,8 @@ interface Block {
 }
 
 /**
- * Returns the PEM blocks of a file. Like Go and therefore etcd, only finds blocks at the beginning of a line, and whose
- * last line has no other text: https://pkg.go.dev/encoding/pem#Decode
+ * Returns the PEM blocks of a file. Like Go and therefore etcd, it ignores a block if its BEGIN marker does not start a
+ * line, or its END marker is not alone on a line: https://pkg.go.dev/encoding/pem#Decode
  */
 function blocksIn(file: Buffer): Block[] {
   const blocks = file
@@ -19,7 +19,7 @@ function blocksIn(file: Buffer): Block[] {
   return [...blocks].map(([, label = "", body = ""]) => ({ label, body }));
 }
 
-/** The base64 text of all certificates, without line breaks. */
+/** Returns the base64 body of each certificate in a PEM file, without line breaks. */
 export function encodedCertificatesIn(file: Buffer): string[] {
   // Not `TRUSTED CERTIFICATE`, with which Red Hat also lists CAs that must not be trusted.
   return blocksIn(file)
@@ -27,12 +27,12 @@ export function encodedCertificatesIn(file: Buffer): string[] {
     .map(({ body }) => body.replace(/\s/g, ""));
 }
 
-/** The number of parsed blocks above which a cache is cleared. The files of seven members have fewer. */
+/** The number of entries above which a cache of parsed PEM blocks is cleared. Enough for a seven-member cluster. */
 const CACHE_SIZE = 64;
 
 /**
- * Wraps a parser of PEM blocks in a cache. OpenSSL takes a millisecond for each block, and the checks of one synthesis
- * read each file about ten times.
+ * Memoizes a parser of PEM blocks. Parsing takes a millisecond per block, and validation during one CDKTF synthesis
+ * reads each file about ten times.
  */
 function cached<T>(parse: (base64: string) => T): (base64: string) => T {
   const results = new Map<string, T>();
@@ -46,12 +46,12 @@ function cached<T>(parse: (base64: string) => T): (base64: string) => T {
 const parseCertificate = cached(certificateOf);
 const parseKey = cached((base64) => keyOf(Buffer.from(base64, "base64")));
 
-/** All certificates in the order of the file, without invalid ones. */
+/** Parses all certificates in a PEM file, in order. Skips those that cannot be parsed. */
 export function certificatesIn(file: Buffer = Buffer.alloc(0)): X509Certificate[] {
   return encodedCertificatesIn(file).flatMap((encoded) => parseCertificate(encoded) ?? []);
 }
 
-/** The first private key that is not encrypted. */
+/** Returns the first usable, unencrypted private key in a PEM file; `undefined` if there is none. */
 export function privateKeyIn(file: Buffer): KeyObject | undefined {
   return blocksIn(file)
     .filter(({ label }) => label.endsWith("PRIVATE KEY"))

@@ -1,7 +1,10 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
-/** A deb822 stanza of sources.list(5). Maps field names in lower case to values, which can have several lines. */
+/**
+ * An apt repository entry: a deb822 stanza of sources.list(5). Maps lowercase field names to values, which can have
+ * several lines.
+ */
 export type AptSource = ReadonlyMap<string, string>;
 
 // Options of the one-line format whose deb822 field has another name: sources.list(5).
@@ -11,7 +14,7 @@ const DEB822_FIELD: Readonly<Record<string, string>> = {
   target: "targets",
 };
 
-/** Reads the enabled sources of binary packages on this machine, in both formats. */
+/** Reads this machine's enabled apt sources of type `deb`, from both `.list` and `.sources` files. */
 export async function readAptSources(): Promise<AptSource[]> {
   const parts = "/etc/apt/sources.list.d";
   const names = (await readdir(parts).catch(() => [])).sort();
@@ -27,7 +30,7 @@ export async function readAptSources(): Promise<AptSource[]> {
 }
 
 /**
- * Parses a `.sources` file, and returns its enabled sources of binary packages.
+ * Parses an apt `.sources` file, and returns its enabled entries of type `deb`.
  *
  * @internal exported for tests
  */
@@ -52,7 +55,7 @@ export function parseDeb822(text: string): AptSource[] {
 }
 
 /**
- * Parses a `.list` file, and returns its sources of binary packages.
+ * Parses an apt `.list` file, and returns its entries of type `deb`.
  *
  * @internal exported for tests
  */
@@ -78,7 +81,10 @@ export function parseOneLine(text: string): AptSource[] {
   return sources;
 }
 
-/** Returns the sources of the distribution. Third-party repositories do not have etcd, and may be slow. */
+/**
+ * Returns the apt sources that appear to be Debian's or Ubuntu's own. Third-party repositories do not have etcd, and
+ * may be slow.
+ */
 export function distributionSources(sources: readonly AptSource[], codename: string): AptSource[] {
   const generic = /^(old)*stable|^testing|^unstable|^sid|^devel/;
   const candidates = sources.filter(
@@ -92,7 +98,10 @@ export function distributionSources(sources: readonly AptSource[], codename: str
   return candidates.filter((source) => mirrors.includes(source) || hasCodename(source, codename));
 }
 
-/** Whether a source has the distribution's key, or its URI also serves updates. A mirror can have any host name. */
+/**
+ * Whether an apt source is a Debian or Ubuntu mirror: it uses their archive keyring, or its URI is configured for an
+ * `-updates` or `-security` suite. The host name is ignored, because a mirror can have any name.
+ */
 function isRecognizedMirror(source: AptSource, all: readonly AptSource[]): boolean {
   if (/\/(debian|ubuntu)-archive-keyring\./.test(source.get("signed-by") ?? "")) return true;
 
@@ -114,21 +123,21 @@ function isMainArchive(source: AptSource): boolean {
   );
 }
 
-/** A suite of the distribution, and its sources. */
+/** A Debian or Ubuntu suite, such as `bookworm` or `testing`, and the apt sources that provide it. */
 export interface Suite {
   readonly name: string;
   readonly sources: readonly AptSource[];
 }
 
-/** Aliases of newer suites, newest first, and the components that contain etcd. */
+/** For each distribution, the apt suites to search for a recent etcd, newest first, and their components. */
 const LATER_SUITES: Readonly<Record<string, { suites: readonly string[]; components: string }>> = {
   debian: { suites: ["unstable", "testing", "stable"], components: "main" },
   ubuntu: { suites: ["devel"], components: "main universe" },
 };
 
 /**
- * Returns the suites that can have etcd, newest first, and this machine's own suite last. apt verifies all of them with
- * the keys of this machine, so a suite that is signed with a different key fails.
+ * Returns the Debian or Ubuntu suites to search for an etcd package: newest first, and this machine's own suite last.
+ * apt verifies them with this machine's keys, so it will reject a suite that is signed with an unknown key.
  */
 export async function distributionSuites(): Promise<Suite[]> {
   const [all, codename, id] = await Promise.all([readAptSources(), distributionCodename(), osRelease("ID")]);
@@ -142,7 +151,10 @@ export async function distributionSuites(): Promise<Suite[]> {
   return current.length === 0 ? later : [...later, { name: codename, sources: current }];
 }
 
-/** Returns a source for another suite, with the mirror and key of this machine's main archive. */
+/**
+ * Returns an apt source for `suite` that uses the same mirror and signing key as this machine's main Debian or Ubuntu
+ * source. Undefined if the machine has no such source.
+ */
 export function sourceForSuite(
   sources: readonly AptSource[],
   codename: string,
@@ -160,8 +172,8 @@ export function sourceForSuite(
 }
 
 /**
- * Formats sources as a deb822 file. apt then downloads only their package lists, without translations, desktop metadata
- * and file lists.
+ * Formats apt sources as a deb822 `.sources` file. The file tells apt to download only package lists, without
+ * translations, desktop metadata and file lists.
  */
 export function formatSources(sources: readonly AptSource[]): string {
   return sources

@@ -46,7 +46,7 @@ export class PrivateApt {
     await this.run(["update", "-qq"]);
   }
 
-  /** Returns the version that `download` would download. */
+  /** Returns the newest available version of a package, without downloading the package. */
   async newestVersion(name: string): Promise<string> {
     const output = await this.run(["download", "--print-uris", "-qq", name]);
     // 'http://.../name_version_arch.deb' name_version_arch.deb size hash. A ":" in the version is encoded as %3a.
@@ -114,7 +114,7 @@ function aptConfig(folder: string, dpkgStatus = `${folder}/status`): string {
   ].join("\n");
 }
 
-/** The proxy settings under the names that apt reads, which are in lower case. */
+/** Returns HTTP_PROXY, HTTPS_PROXY and NO_PROXY under their lowercase names, which are the ones that apt reads. */
 function proxyVariables(): NodeJS.ProcessEnv {
   const names = ["http_proxy", "https_proxy", "no_proxy"];
   return Object.fromEntries(names.map((name) => [name, process.env[name.toUpperCase()]]));

@@ -43,8 +43,8 @@ ${ENDPOINTS_HELP}`,
 }
 
 /**
- * Fails if an option of this CLI follows etcdctl's arguments. etcdctl accepts some of these options, and would then use
- * them for the default cluster, or ignore them.
+ * Throws if an option of cdktf-etcd, such as `--endpoints`, comes after the arguments for etcdctl. There it would be
+ * passed on to etcdctl, and the command could silently run against the default cluster.
  */
 function refuseLateOptions(args: readonly string[], { options }: CliCommand): void {
   for (const [index, arg] of args.entries()) {

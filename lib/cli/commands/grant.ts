@@ -204,7 +204,7 @@ function stepLine(name: string, step: GrantStep): string {
   }
 }
 
-/** Formats the report as JSON. `schemaVersion` increases when a field is removed or changes its meaning. */
+/** Formats the result of `grant` as JSON. `schemaVersion` increases when a field is removed or changes its meaning. */
 function renderJson({ isAuthEnabled, steps, users, fullAccess }: GrantReport, name = ""): string {
   const report = {
     schemaVersion: 1,
@@ -223,8 +223,8 @@ function renderJson({ isAuthEnabled, steps, users, fullAccess }: GrantReport, na
 }
 
 /**
- * Converts a permission for the JSON output. Keys are in base64, because they can contain any bytes. `prefix` is null
- * for other ranges, and if it is not UTF-8.
+ * Converts a permission for the JSON output. Keys are in base64, because they can contain any bytes. The `prefix` field
+ * is null unless the key range is a prefix that is valid UTF-8.
  */
 function permissionJson(permission: Permission): object {
   const { key, range_end } = permission;

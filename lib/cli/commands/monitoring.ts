@@ -4,8 +4,8 @@ import type { CliCommand } from "../common-options";
 import type { Run } from "../exit-codes";
 
 /**
- * Checks that the periodic `verify` skips. The access checks try what etcd must reject. Every five minutes, that looks
- * like an attack. `same-data` blocks writes.
+ * IDs of the checks to skip when `verify` runs every five minutes for monitoring. The access checks send unauthorized
+ * requests on purpose, which would look like an attack. `same-data` hashes the database, which blocks writes.
  */
 const SKIPPED_CHECKS = "full-access,gateway-access,client-access,peer-access,same-data";
 

@@ -138,7 +138,10 @@ async function issue(members: readonly string[], options: IssueOptions, signal: 
   if (applications.length > 0) await warnWithoutAuth(applications, selected, signal);
 }
 
-/** Warns if the new certificates give access to all keys, or if that is not known. */
+/**
+ * Warns if etcd's authentication is disabled or cannot be checked. Without authentication, the client certificates just
+ * issued to `applications` give access to all keys.
+ */
 async function warnWithoutAuth(
   applications: readonly string[],
   options: DefinitionOptions,

@@ -21,7 +21,7 @@ import {
 } from "../output/services";
 import { terminalOf, untilOutputCloses } from "../output/terminal";
 
-/** Declares the commands that register services in the cluster and find them there. */
+/** Declares the service discovery commands: `services register`, `services list` and `services watch`. */
 export function declare(program: CliCommand, run: Run): void {
   const services = program
     .command("services")
@@ -123,7 +123,10 @@ async function list(name: string | undefined, options: ListOptions, signal: Abor
   }
 }
 
-/** Prints changes of instances until it is interrupted. Returns exit code 1 if the last list was stale. */
+/**
+ * Runs `services watch`: prints each change to the registered service instances until it is interrupted. Returns exit
+ * code 1 if the list of instances is stale at that point, for example because no member responds.
+ */
 async function watch(name: string | undefined, options: ListOptions, signal: AbortSignal): Promise<ExitCode> {
   const { format, layout } = parseListOptions(options, ["text", "json"]);
   return withRegistry(options, layout, signal, (registry) =>
@@ -144,7 +147,7 @@ interface RegisterOptions extends LayoutOptions {
 }
 
 /**
- * Registers an instance for as long as a command runs.
+ * Runs `services register`: keeps a service instance registered in etcd for as long as `command` runs.
  *
  * @param command the program to run and its arguments. If empty, the instance stays registered until Ctrl-C.
  * @returns the exit code of the command
@@ -226,8 +229,8 @@ async function untilInterrupted(registration: Registration, signal: AbortSignal)
 }
 
 /**
- * Runs the command, and returns its exit code. The instance is removed when the command ends, or as soon as the command
- * gets a signal to exit, so that it gets no new clients.
+ * Runs `command`, and returns its exit code. The service instance is deregistered when the command ends, or as soon as
+ * the command is signaled to stop, so that no new clients are sent to it.
  */
 async function whileRunning(
   command: readonly string[],

@@ -83,8 +83,8 @@ async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promi
 }
 
 /**
- * Parses the options and verifies the cluster. It is async so that an invalid option is a failed run, which also
- * replaces the reports.
+ * Parses the options of `verify`, and verifies the cluster. An invalid option rejects the promise instead of throwing
+ * synchronously, so that the caller writes it to the `--report` files like any other failure.
  */
 async function parseAndVerify(options: VerifyCommandOptions, signal: AbortSignal): Promise<Verification> {
   const checks = parseChecks(options);
@@ -101,8 +101,8 @@ function parseWait({ wait, postDeploy }: VerifyCommandOptions): VerifyClusterOpt
 }
 
 /**
- * Parses `--checks`. It rejects an empty list, which an unset variable in a script can cause: without checks, every
- * cluster would be healthy.
+ * Parses `--checks` into the IDs of the checks to run. An empty list, e.g. from an unset shell variable, is rejected,
+ * because skipping the checks would make a broken cluster look healthy.
  */
 function parseChecks({ checks }: VerifyCommandOptions): VerifyOptions["checks"] {
   if (checks === undefined) return "all";

@@ -14,7 +14,7 @@ export interface ConfirmOptions {
   readonly yes?: boolean | undefined;
 }
 
-/** Returns an `Io` that prints to standard output, and asks for confirmation on the terminal. */
+/** Returns the callbacks with which an operation prints to stdout and asks for confirmation on the terminal. */
 export function terminalIo(options: ConfirmOptions, signal: AbortSignal): Io {
   return {
     signal,
@@ -27,8 +27,8 @@ export function terminalIo(options: ConfirmOptions, signal: AbortSignal): Io {
 /**
  * Asks for confirmation on the terminal, unless `--yes` was given.
  *
- * @param expected the text to type instead of yes
- * @throws {UsageError} if the answer is different, or there is no terminal to ask on
+ * @param expected the text that the user must type to confirm; by default "y" or "yes"
+ * @throws {UsageError} if the user does not confirm, or standard input is not a terminal
  */
 async function ask(
   question: string,
@@ -57,7 +57,7 @@ async function ask(
   if (!isConfirmed) throw new UsageError("not confirmed");
 }
 
-/** Actions in the order of the table: those that can interrupt members or delete data come first. */
+/** Terraform's plan actions with their labels, in the order in which they are printed: destructive actions first. */
 const ACTIONS = [
   { action: "delete", label: "DESTROY", isDestructive: true },
   { action: "replace", label: "REPLACE", isDestructive: true },
@@ -65,7 +65,7 @@ const ACTIONS = [
   { action: "create", label: "create", isDestructive: false },
 ] as const;
 
-/** Number of names that are shown for resources of the same type that are created or changed. */
+/** Maximum number of resource names in a "create" or "change" row of the printed Terraform plan. */
 const MAX_NAMES = 3;
 
 /** Formats a Terraform plan as a table, with a row for each action and type of resource. */

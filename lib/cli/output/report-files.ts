@@ -14,11 +14,11 @@ import { formats, printers, type Format } from "../../verification/printers";
 interface ReportFile {
   readonly format: Format;
   readonly path: string;
-  /** The value of `--name`, used if the cluster has no definition that names it. */
+  /** Cluster name to put in the report if no definition provides one. It is the value of `--name`. */
   readonly clusterName: string | undefined;
 }
 
-/** Parses `FORMAT=FILE`, and checks that the files can be written before the checks run. */
+/** Parses the `FORMAT=FILE` values of `verify --report`. Throws if a value is invalid or its file is not writable. */
 export function parseReportFiles(texts: readonly string[], clusterName?: string): ReportFile[] {
   const files = texts.map((text): ReportFile => {
     const [, name = "", path = ""] = /^([^=]*)=(.*)$/s.exec(text) ?? [];
@@ -49,7 +49,7 @@ function checkWritable(path: string): void {
   if (!isFile) throw new UsageError(`cannot write the report ${path}: not a regular file`);
 }
 
-/** Writes the report to each file. If one file cannot be written, the others still are. */
+/** Writes the verification report to each file. If a write fails, this throws after trying the remaining files. */
 export function writeReports(files: readonly ReportFile[], report: VerificationReport): void {
   const failures = files.flatMap(({ format, path, clusterName }) => {
     const named = { ...report, clusterName: report.clusterName ?? clusterName };
@@ -69,14 +69,14 @@ export function writeReports(files: readonly ReportFile[], report: VerificationR
 interface FailedRun {
   readonly error: unknown;
   readonly startedAt: Date;
-  /** The format of standard output. */
+  /** Format of the report on standard output, from `--output`. */
   readonly format: Format;
   readonly files: readonly ReportFile[];
 }
 
 /**
- * Reports an error as a failed verification. This replaces the reports of the last run, which may say that the cluster
- * is healthy. The caller prints the error.
+ * Writes an "unhealthy" report when `verify` itself fails with an error. Otherwise, the `--report` files of the
+ * previous run would remain, and might say that the cluster is healthy. The caller prints the error.
  */
 export async function reportFailedRun(
   { error, startedAt, format, files }: FailedRun,
@@ -111,8 +111,8 @@ export async function reportFailedRun(
 }
 
 /**
- * Reads the cluster's name from the previous Prometheus report. Alerts select a cluster by its label, which must not
- * disappear with the definition.
+ * Reads the cluster's name from the previous Prometheus report file, as a fallback if the definition cannot be read.
+ * The new report must keep the `cluster` label, because alert rules select by it.
  */
 async function reportedName(files: readonly ReportFile[]): Promise<string | undefined> {
   const file = files.find(({ format }) => format === "prometheus");

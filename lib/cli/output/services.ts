@@ -11,7 +11,7 @@ const INSTANCE_HEADERS = ["SERVICE", "INSTANCE", "ENDPOINT", "LEASE", "METADATA"
 const MIN_METADATA_COLUMNS = 20;
 
 /**
- * Formats instances as a table.
+ * Formats registered service instances as a table.
  *
  * @param columns width of the terminal. By default, nothing is truncated.
  */
@@ -106,7 +106,7 @@ function instanceJson(instance: ServiceInstance): object {
   return { ...instance, leaseId: formatLeaseId(instance.leaseId) };
 }
 
-/** Logs the state of a registration to stderr. */
+/** Subscribes to a service instance's registration, and logs its state changes and errors to stderr. */
 export function logRegistration(registration: Registration): void {
   const loggedProblems = new Set<string>();
   let hasBeenRegistered = false;

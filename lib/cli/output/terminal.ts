@@ -1,7 +1,7 @@
 interface Terminal {
   /** Whether to use ANSI colors. */
   readonly color: boolean;
-  /** Width in characters. @default - not a terminal */
+  /** Width of the terminal in characters. @default - undefined if the stream is not a terminal */
   readonly columns: number | undefined;
   /** Whether lines can be redrawn in place. */
   readonly canRedraw: boolean;
@@ -32,25 +32,25 @@ function wantsColor({ FORCE_COLOR, NO_COLOR }: NodeJS.ProcessEnv): boolean | und
   return NO_COLOR !== undefined && NO_COLOR !== "" ? false : undefined;
 }
 
-/** Control sequences of ECMA-48 and of DEC's terminals: https://invisible-island.net/xterm/ctlseqs/ctlseqs.html */
+/** Escape sequence that hides the cursor: https://invisible-island.net/xterm/ctlseqs/ctlseqs.html */
 const HIDE_CURSOR = "\u001b[?25l";
 const SHOW_CURSOR = "\u001b[?25h";
-/** Truncates long lines instead of wrapping them, so that each line takes one row. */
+/** Escape sequence that turns off line wrapping, so that each line takes one row of the terminal. */
 const CUT_LINES = "\u001b[?7l";
 const WRAP_LINES = "\u001b[?7h";
 const ERASE_LINE_END = "\u001b[K";
 const ERASE_BELOW = "\u001b[J";
 const up = (rows: number): string => (rows > 0 ? `\u001b[${rows}A` : "");
 
-/**
- * Returns the height of the terminal. Some terminals (serial lines, `script`) report 0 rows. The default is that of a
- * VT100.
- */
+/** Returns the terminal's height in rows. If it reports 0, as serial lines and `script` do, returns a VT100's 24. */
 function rowsOf({ rows }: Pick<NodeJS.WriteStream, "rows">): number {
   return rows > 0 ? rows : 24;
 }
 
-/** Lines at the end of a terminal that are redrawn in place. Nothing else may be printed between `draw` and `clear`. */
+/**
+ * A block of terminal lines that is redrawn in place, e.g. to show progress. Nothing else may be printed between `draw`
+ * and `clear`.
+ */
 export class LiveLines {
   private rows = 0;
   private isDrawing = false;
@@ -60,7 +60,7 @@ export class LiveLines {
 
   constructor(private readonly stream: NodeJS.WriteStream) {}
 
-  /** Replaces the lines drawn before. If there are more than the terminal has rows, the first ones are shown. */
+  /** Draws `lines` in place of the previously drawn ones. Lines beyond the terminal's height are omitted. */
   draw(lines: readonly string[]): void {
     if (!this.isDrawing) {
       this.isDrawing = true;
@@ -74,7 +74,7 @@ export class LiveLines {
     this.rows = shown.length;
   }
 
-  /** Removes the lines. */
+  /** Erases the drawn lines from the terminal, and shows the cursor again. */
   clear(): void {
     if (!this.isDrawing) return;
     this.stream.write(`\r${up(this.rows)}${ERASE_BELOW}`);

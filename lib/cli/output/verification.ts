@@ -16,7 +16,10 @@ interface PrintOptions extends Pick<PrinterOptions, "verbose" | "verdictFirst"> 
   readonly format?: Format | undefined;
 }
 
-/** Prints the verification and the next steps after a change, and returns the exit code. Failures come last. */
+/**
+ * Prints the verification report and the suggested next steps after a cluster was changed, and returns the exit code.
+ * If the cluster is unhealthy, the report is printed last.
+ */
 export function printOutcome({
   verification,
   nextSteps,
@@ -55,8 +58,8 @@ export function printVerification(
 }
 
 /**
- * Returns notes on what the user still has to do. These lines are not warnings, which would fail `--strict` and fire
- * alerts.
+ * Returns reminders to print with the verification report: when the first certificate expires, and which members need a
+ * `roll`. They are not warnings, because warnings would fail `--strict` and fire alerts.
  */
 function notesOn({ outdated, earliestExpiry }: Verification): string[] {
   const notes: string[] = [];

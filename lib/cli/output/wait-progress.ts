@@ -5,13 +5,13 @@ import type { ClusterConnection, ProgressEvent } from "../../verification";
 import { renderProgress } from "../../verification/printers/table";
 import { LiveLines, terminalOf } from "./terminal";
 
-/** Frames of the spinner. They and their interval are `dots` of https://github.com/sindresorhus/cli-spinners */
+/** Frames of the progress spinner, copied from `dots` in https://github.com/sindresorhus/cli-spinners */
 const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"] as const;
 const FRAME_MS = 80;
 
 /**
- * Shows the progress of the wait for healthy members: one line per member, redrawn in place on a terminal; otherwise
- * one line per change.
+ * Starts a progress display on stderr while waiting for members to become healthy. On a terminal, it redraws one line
+ * per member in place. Otherwise, it prints a line whenever a member's state changes.
  */
 export function showWait(connection: ClusterConnection, waitMs: number): WaitDisplay {
   const stream = process.stderr;
@@ -73,7 +73,7 @@ export class MemberBoard {
     this.rows.set(member, { state: oneLine(state), healthy, elapsedMs });
   }
 
-  /** Returns one line per member, and a summary. */
+  /** Returns the lines of the progress display: the state of each member, then a summary. */
   lines(now: number): string[] {
     const rows = [...this.rows];
     const width = Math.max(0, ...rows.map(([member]) => member.length));

@@ -3,10 +3,10 @@ import { formatCidr, isPrivate, isWiderThanPrivate, overlap, parseIpv4, validRan
 import { natSubnetCidr, newVpcCidr } from "../members";
 import { duplicatesAt, issueAt, repeated, type Rule } from "./rule";
 
-/** Prefix length of the smallest allowed new VPC. It has room for three /28 subnets and the NAT gateway's. */
+/** Prefix length of the smallest allowed new VPC. It fits three /28 subnets for members and one for a NAT gateway. */
 const SMALLEST_NEW_VPC = 24;
 
-/** Rules for the VPC, subnets, routes and client access. */
+/** Validation rules for the definition's VPC, subnets, routes and client access. */
 export const awsNetworkRules: readonly Rule[] = [
   function* targetAwsNeedsAws({ aws, target }) {
     if (target === "aws" && aws === undefined) {
@@ -198,7 +198,7 @@ export const awsNetworkRules: readonly Rule[] = [
   },
 ];
 
-/** Whether the URL has a private address. Host names do not count, because they are resolved inside the VPC. */
+/** Whether the URL's host is a private IPv4 address. False for DNS names, which may resolve differently in the VPC. */
 function hasPrivateAddress(downloadBaseUrl: string): boolean {
   const address = parseIpv4(new URL(downloadBaseUrl).hostname);
   return address.ok && isPrivate(address.value);

@@ -10,7 +10,7 @@ import { duplicatesAt, issueAt, type Rule } from "./rule";
  */
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
-/** Rules for instances, buckets, IAM and DNS names. */
+/** Validation rules for the definition's EC2 instances, S3 buckets, IAM policies and DNS names. */
 export const awsRules: readonly Rule[] = [
   function* memberNamesAsDnsLabels(definition) {
     if (definition.aws?.dns === undefined) return;

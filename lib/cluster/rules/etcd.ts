@@ -22,8 +22,8 @@ const OWN_FILES = ["client", "peer", "operator"] as const;
 const HIDDEN_FROM_ETCD = /^\/(home|root|run\/user|tmp|var\/tmp)(\/|$)/;
 
 /**
- * Rules for etcd's release and settings. etcd checks some of them itself when it starts, in `Validate` of
- * https://github.com/etcd-io/etcd/blob/release-3.6/server/embed/config.go
+ * Validation rules for the definition's etcd release, settings and TLS. Some repeat etcd's own startup checks: see
+ * `Validate` in https://github.com/etcd-io/etcd/blob/release-3.6/server/embed/config.go
  */
 export const etcdRules: readonly Rule[] = [
   function* releaseSupported({ etcd }) {

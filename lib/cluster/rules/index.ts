@@ -7,7 +7,7 @@ import type { Rule } from "./rule";
 import { sizingRules } from "./sizing";
 import { sshRules } from "./ssh";
 
-/** All rules between several keys. */
+/** All validation rules for a definition that go beyond its schema, such as constraints between several keys. */
 export const RULES: readonly Rule[] = [
   ...memberRules,
   ...etcdRules,

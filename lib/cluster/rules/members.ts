@@ -5,7 +5,7 @@ import { issueAt, repeated, type Rule } from "./rule";
 
 const LAST_PORT = 65_535;
 
-/** Rules for the names, addresses and ports of the members. */
+/** Validation rules for the members' names, addresses and ports. */
 export const memberRules: readonly Rule[] = [
   function* uniqueMemberNames(definition) {
     for (const { index, item, first } of repeated(namesOf(definition))) {
@@ -120,8 +120,8 @@ function namesOf(definition: ParsedDefinition): string[] {
 }
 
 /**
- * Returns the addresses that the definition sets for members on AWS, with their subnets. Defaults are always valid:
- * even the smallest subnet has room for seven members.
+ * Returns the IP addresses that the definition sets explicitly for AWS members, with their subnets, for validation.
+ * Default addresses need no validation: even the smallest subnet has room for seven members.
  */
 function givenAddresses(definition: ParsedDefinition) {
   if (definition.aws === undefined) return [];

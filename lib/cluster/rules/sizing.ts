@@ -7,8 +7,9 @@ import { issueAt, type Rule } from "./rule";
 const GIB = 2 ** 30;
 
 /**
- * Returns the disk space that a database needs at its quota. Defragmenting needs a second copy. An hourly backup leaves
- * room for that and for etcd's log, and writes a snapshot and its compressed copy.
+ * Returns etcd's database quota, and the disk space that a member needs when its database is that large. This is twice
+ * the quota, because defragmenting makes a copy. With hourly backups it is 4.5 times, which adds room for a snapshot,
+ * its compressed copy and etcd's log.
  */
 export function neededDiskSpace({ settings, backup }: EtcdConfig): { quota: number; bytes: number } {
   const { quotaBackendBytes: quota = 0 } = effectiveSettings(settings, DEFAULT_RELEASE);
@@ -24,7 +25,7 @@ export function dataVolumeWarning({ aws, etcd }: AwsCluster): string | undefined
   return `hourly backups can run out of disk space before the database reaches its quota of ${formatSize(quota)}. Increase aws.dataVolume.size to ${neededGiB}GiB`;
 }
 
-/** Rules for the disk size on AWS. */
+/** Validation rules for the size of the data volume on AWS. */
 export const sizingRules: readonly Rule[] = [
   function* quotaWithinDataVolume({ aws, etcd }) {
     if (aws === undefined) return;

@@ -2,7 +2,7 @@ import { CLIENT_PORT, DEFAULT_DATA_DIR, PEER_PORT } from "../cluster";
 import { parseIpv4 } from "../ipv4";
 import { issueAt, type Rule } from "./rule";
 
-/** Defaults of the keys of `etcd` that only the target `ssh` can change. */
+/** Default values of the definition's `etcd.*` keys that may only be changed for the target `ssh`. */
 const SSH_DEFAULTS = {
   clientPort: CLIENT_PORT,
   peerPort: PEER_PORT,
@@ -10,7 +10,7 @@ const SSH_DEFAULTS = {
   dataDir: DEFAULT_DATA_DIR,
 };
 
-/** Rules for the machines and keys of the target `ssh`. */
+/** Validation rules for the parts of a definition that are specific to the target `ssh`. */
 export const sshRules: readonly Rule[] = [
   function* awsOrSsh({ name, aws, ssh, target }, definedIn) {
     // EtcdCluster has its own error for `ssh`.

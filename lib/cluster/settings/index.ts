@@ -9,7 +9,7 @@ export { SETTINGS };
 
 export type SettingKey = keyof typeof SETTINGS;
 
-/** The keys of all settings, in the order of the table. */
+/** All keys allowed under `etcd.settings`, in the order of {@link SETTINGS}. */
 export const SETTING_KEYS = Object.keys(SETTINGS) as SettingKey[];
 
 /** The environment variables and feature gates of a setting, in all releases of etcd. */
@@ -17,7 +17,7 @@ export function etcdNames(key: SettingKey): string[] {
   return SETTINGS[key].names.map((name) => ("gate" in name ? name.gate : name.variable));
 }
 
-/** The settings in `cluster.yaml` or props. */
+/** The value of `etcd.settings` as users write it in `cluster.yaml` or in a construct's props, before parsing. */
 export type SettingsInput = {
   readonly [K in keyof typeof SETTINGS]?: SettingInput<K> | undefined;
 };
@@ -31,13 +31,13 @@ export const settingsSchema = keys(
 const FEATURE_GATES = "ETCD_FEATURE_GATES";
 
 /**
- * Returns the environment variables for these settings and for this package's own defaults, in the order of the table,
- * with `ETCD_FEATURE_GATES` last. Settings that the release does not support are left out, because etcd would only log
- * a warning; the rules for the definition report them (see {@link isKnownTo}).
+ * Converts `settings`, merged with this package's defaults, to etcd's environment variables. They are in the order of
+ * {@link SETTINGS}, with `ETCD_FEATURE_GATES` last. Settings that the release does not support are omitted. etcd would
+ * only log a warning for them, so the definition's validation reports them (see {@link isKnownTo}).
  *
- * @param release a release (`3.5.16`), or a line (`3.5`) for the newest release of it
+ * @param release a release (`3.5.16`), or a minor version (`3.5`), which stands for its newest patch
  * @param target where the member runs. @default "aws"
- * @throws TypeError when `release` is neither
+ * @throws TypeError when `release` is neither a release nor a minor version
  */
 export function settingVariables(
   settings: Readonly<Partial<EtcdSettings>>,
@@ -59,10 +59,10 @@ export function settingVariables(
 }
 
 /**
- * This package's own defaults for `release`, overridden by `settings`.
+ * Returns `settings` merged over this package's default etcd settings for `release`.
  *
  * @param target where the member runs. @default "aws"
- * @throws TypeError when `release` is neither a release nor a line
+ * @throws TypeError when `release` is neither a release nor a minor version
  */
 export function effectiveSettings(
   settings: Readonly<Partial<EtcdSettings>>,
@@ -85,10 +85,10 @@ function ownDefaultOn(target: Target, key: SettingKey): EtcdSettings[SettingKey]
 }
 
 /**
- * Whether a release has the setting.
+ * Whether an etcd release supports a setting.
  *
- * @param release a release (`3.5.16`), or a line (`3.5`) for the newest release of it
- * @throws TypeError when `release` is neither
+ * @param release a release (`3.5.16`), or a minor version (`3.5`), which stands for its newest patch
+ * @throws TypeError when `release` is neither a release nor a minor version
  */
 export function isKnownTo(key: SettingKey, release: string): boolean {
   return nameFor(key, release) !== undefined;

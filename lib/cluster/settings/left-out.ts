@@ -1,6 +1,9 @@
 /** Flags of etcd that are not in the table of settings. */
 
-/** The flags that follow from other keys of the definition, in the spelling of {@link normalizeKey}. */
+/**
+ * Patterns for the etcd flags that cdktf-etcd sets itself, so users cannot put them in `etcd.settings`. They match
+ * names that were normalized by {@link normalizeKey}.
+ */
 const DERIVED_FLAGS = [
   /^(name|datadir|featuregates)$/,
   /^(listen|advertise|initialadvertise)(client|peer|metrics)urls$/,
@@ -27,7 +30,7 @@ export function isDerivedFlag(key: string): boolean {
   return DERIVED_FLAGS.some((pattern) => pattern.test(normalizeKey(key)));
 }
 
-/** Returns the same text for all spellings of a setting, including its flag and its environment variable. */
+/** Normalizes a setting's name for comparison: `dataDir`, `--data-dir` and `ETCD_DATA_DIR` all become `datadir`. */
 export function normalizeKey(key: string): string {
   return key
     .toLowerCase()

@@ -3,12 +3,15 @@ import { etcdNames, SETTING_KEYS } from "./index";
 
 export const GATEWAY_CERTIFICATE = "gateway certificate";
 
-/** Key of the pseudo-setting for the hash of an instance's user data. Plans show it only if nothing else changed. */
+/**
+ * Key under which the hash of an EC2 instance's user data is stored among a member's settings, to detect changes. Plans
+ * list this key only if it is the only setting that changed.
+ */
 export const USER_DATA = "user data";
 
 /**
- * Keys outside `etcd.settings` whose change needs a restart, by environment variable. Names, addresses and the member
- * list are compared separately.
+ * Maps etcd's environment variables for metrics and TLS to their keys in the definition, to detect changes that need a
+ * restart. Changes to names, addresses and the member list are detected separately.
  */
 const OTHER_KEYS: Readonly<Record<string, string>> = {
   ETCD_LISTEN_METRICS_URLS: "etcd.metricsPort",
@@ -43,14 +46,14 @@ export function namedSettings(variables: ReadonlyMap<string, string>): Record<st
   );
 }
 
-/** Units of the variables that take a number for a duration. */
+/** Time units of the settings whose etcd environment variable is a number without a unit. */
 const UNITS: Readonly<Record<string, string>> = {
   "etcd.settings.heartbeatInterval": "ms",
   "etcd.settings.electionTimeout": "ms",
   "etcd.settings.authTokenTtl": "s",
 };
 
-/** Adds the unit that etcd's variable does not have. */
+/** Formats a setting's numeric value with its unit, e.g. `100ms` or `2GiB`. Counts and text are unchanged. */
 function withUnit(key: string, value: string): string {
   if (!/^\d+$/.test(value)) return value;
   return key.endsWith("Bytes") ? formatSize(Number(value)) : `${value}${UNITS[key] ?? ""}`;

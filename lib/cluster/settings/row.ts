@@ -3,23 +3,23 @@ import { compareReleases, OLDEST_SUPPORTED_RELEASE, type ReleaseLine } from "../
 import { formatDuration } from "../units";
 import { duration, type Range } from "../value-types";
 
-/** An etcd setting. */
+/** Describes one key of `etcd.settings`: its schema, its defaults and its names in etcd. */
 export interface SettingRow<V, I = V> {
   readonly type: z.ZodType<V, I>;
-  /** Writes a value for etcd. The default is `String`, which separates the items of a list by commas. */
+  /** Converts a value to the text that etcd expects. The default is `String`, which joins lists with commas. */
   readonly format?: (value: NoInfer<V>) => string;
-  /** The default of this package, which is always written. Without it, etcd's default applies. */
+  /** The value that cdktf-etcd passes to etcd if the user sets none. If undefined, etcd's own default applies. */
   readonly ownDefault?: NoInfer<V>;
-  /** The default for local members, if it differs. */
+  /** The setting's default in local clusters, if it differs from `ownDefault`. */
   readonly localDefault?: NoInfer<V>;
-  /** Names in etcd, oldest first. Each release knows at most one of them. */
+  /** The setting's environment variables or feature gates, oldest first. At most one applies to each etcd release. */
   readonly names: readonly EtcdName[];
 }
 
 /**
- * Creates a row of the settings table. The comment above each call describes the setting to users.
+ * Defines one key of `etcd.settings` for the `SETTINGS` table. The comment above each call is its user documentation.
  *
- * @param names the name of an environment variable for all releases, or the result of e.g. {@link variable}
+ * @param names the setting's environment variable, or release-specific names from a helper like {@link variable}
  */
 export function setting<V, I>(
   names: `ETCD_${string}` | EtcdName | readonly EtcdName[],
@@ -30,15 +30,18 @@ export function setting<V, I>(
   return { type, ...options, names: [all].flat() };
 }
 
-/** Creates the row for a duration that etcd takes in Go's syntax. etcd's oldest settings take a number instead. */
+/**
+ * Defines a duration setting that is passed to etcd in Go's syntax, e.g. `1h30m`. Not for older settings like the
+ * heartbeat interval, which etcd takes as a plain number.
+ */
 export function durationSetting(names: Parameters<typeof setting>[0], range?: Range) {
   return setting(names, duration(range), { format: formatDuration });
 }
 
 interface KnownFrom {
-  /** First release that supports this name. */
+  /** First etcd release that supports this environment variable or feature gate. */
   readonly since: string;
-  /** Last minor version that supports this name. */
+  /** Last minor version of etcd that supports this environment variable or feature gate. */
   readonly until?: ReleaseLine;
 }
 
@@ -54,10 +57,9 @@ export function variable(
 }
 
 /**
- * Returns the names of a formerly experimental setting: `ETCD_EXPERIMENTAL_<name>` in 3.5, then `ETCD_<name>`. 3.6 gave
- * the experimental flags their final names, and 3.7 dropped the old ones
- * (https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/#flags-deprecated). On 3.6 only the new one is used: there the old
- * one logs a deprecation warning, and some old ones conflict with the new one.
+ * Returns the variable names of a formerly experimental setting: `ETCD_EXPERIMENTAL_<name>` in etcd 3.5, and
+ * `ETCD_<name>` since 3.6. In 3.6, the experimental names log a deprecation warning, and some conflict with the final
+ * names; 3.7 dropped them. https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/#flags-deprecated
  */
 export function promotedVariable(name: string, since = OLDEST_SUPPORTED_RELEASE): readonly EtcdName[] {
   return [variable(`ETCD_EXPERIMENTAL_${name}`, since, "3.5"), variable(`ETCD_${name}`, "3.6.0")];
@@ -73,9 +75,9 @@ export function variableThenGate(
 }
 
 /**
- * Whether a release accepts this name.
+ * Whether an etcd release supports this environment variable or feature gate.
  *
- * @param release a release (`3.5.16`), or a line (`3.5`) for the newest release of it
+ * @param release a release (`3.5.16`), or a minor version (`3.5`), which stands for its newest patch
  */
 export function knows(name: EtcdName, release: string): boolean {
   if (name.until !== undefined && compareReleases(release, name.until) > 0) return false;

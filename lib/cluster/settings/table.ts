@@ -46,9 +46,9 @@ const TLS_VERSIONS = ["TLS1.2", "TLS1.3"] as const;
 const LOG_LEVELS = ["debug", "info", "warn", "error", "panic", "fatal"] as const;
 
 /**
- * All etcd settings for tuning. Settings of a single member or of the whole cluster (names, URLs,
- * directories, TLS files, the metrics port) are other keys of the definition. Names, defaults and limits are from
- * etcd's documentation (https://etcd.io/docs/v3.6/op-guide/configuration/), its changelogs and `embed/config.go`.
+ * All tuning settings that users can set under `etcd.settings`. Member names, URLs, directories, TLS files and the
+ * metrics port are configured elsewhere in the definition. The settings' names, defaults and limits are from etcd's
+ * documentation (https://etcd.io/docs/v3.6/op-guide/configuration/), its changelogs and `embed/config.go`.
  */
 export const SETTINGS = {
   // Raft: elections, membership and the log
@@ -311,7 +311,7 @@ export const SETTINGS = {
   ),
 };
 
-/** Validated settings, in bytes and milliseconds. */
+/** The parsed values of `etcd.settings`, with sizes in bytes and durations in milliseconds. */
 export type EtcdSettings = {
   readonly [K in keyof typeof SETTINGS]: z.output<(typeof SETTINGS)[K]["type"]>;
 };

@@ -12,7 +12,7 @@ import { lacksLocalKey, isPlanned, NOT_FOUND, plannedFiles, tlsObjectId } from "
 interface CheckedMembers {
   /** The members' constructs, by name. Each contains the member's S3 objects. */
   readonly members: ReadonlyMap<string, Construct>;
-  /** Terraform expression for the {@link caDigest} of each deployed instance. */
+  /** Terraform expression for a list with one hash per deployed instance: that of the CA files it was created with. */
   readonly deployedCaDigests: string;
 }
 
@@ -24,7 +24,10 @@ function digestOf(scope: Construct, ...files: readonly string[]): string {
   return `try(substr(sha256(replace(join("", [${contents.join(", ")}]), "\\r", "")), 0, 12), ${NO_DIGEST})`;
 }
 
-/** Returns a Terraform expression that identifies the project's CA files, which etcd only reads when it starts. */
+/**
+ * Returns a Terraform expression for a hash of the project's client and peer CA certificates. It is used to detect
+ * members that still trust old CAs, because etcd reads CA files only when it starts.
+ */
 export function caDigest(scope: Construct, cluster: AwsCluster): string {
   const { clientCa, peerCa } = pkiLayout(cluster);
   return cluster.tls?.pkiFolder === undefined
@@ -49,7 +52,8 @@ export function addCertificateCheck(
   if (first === undefined || tls?.pkiFolder === undefined) return;
 
   /**
-   * Returns a precondition that fails the plan if any of the Terraform expressions returns a string that is not empty.
+   * Returns a precondition that fails the plan with `message` if any of the Terraform `expressions` reports a problem.
+   * Each expression evaluates to a problem's text, or to an empty string.
    */
   const addCheck = (
     id: string,

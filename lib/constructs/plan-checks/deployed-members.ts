@@ -43,22 +43,22 @@ import { addLocal, addExpressionLocal, addListLocal } from "../hcl-string";
 import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "../tags";
 import { TerraformData } from "../terraform-data";
 
-/** All instance states except `shutting-down` and `terminated`, which replaced instances have. */
+/** States in which an EC2 instance counts as existing. Replaced instances are `shutting-down` or `terminated`. */
 const EXISTING = ["pending", "running", "stopping", "stopped"];
 
 /**
- * The members' instances as EC2 reports them at the start of each plan, including those of members that were removed
- * from the definition. With them, a plan fails before it harms the cluster.
+ * Looks up the cluster's existing EC2 instances during each Terraform plan, and adds conditions that fail a plan that
+ * would harm them. The lookup includes members that were removed from the definition.
  *
  * `terraform destroy` reports failed conditions as warnings.
  */
 export class DeployedMembers extends Construct {
-  /** Terraform address of the instances, a map. */
+  /** Terraform address of the data source with the cluster's existing EC2 instances, a map by instance ID. */
   private readonly instances: string;
   private readonly names: string;
   /** AWS CLI command that turns termination protection off. The instance's ID must be appended. */
   private readonly disableProtection: string;
-  /** Template with the advice for a member that is no longer in the definition. */
+  /** Advice for plan errors, as a Terraform template: how to keep or remove a member that the definition lacks. */
   private readonly keepOrRemove: string;
 
   constructor(
@@ -114,9 +114,11 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Fails the plan of a deployed cluster if a tag of an instance is unknown until the deploy. If the value of one tag
-   * is unknown, a plan shows all tags as unknown, and postpones the checks that use {@link REPLACES_TAG} until the
-   * deploy. Conditions cannot detect this, but an unknown `count` fails the plan.
+   * Fails the plan of a deployed cluster if the value of an instance's tag is only known after apply.
+   *
+   * One unknown value makes all tags unknown, which would defer the safety checks that read {@link REPLACES_TAG} until
+   * apply. Conditions cannot test for unknown values, so this check uses a `count`, which Terraform requires to be
+   * known.
    */
   addKnownTagsCheck(instances: readonly Instance[]): void {
     // The tags of a cluster.yaml are plain text.
@@ -131,10 +133,11 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns the conditions that an instance's member is still in the definition, or that the instance is ready to be
-   * deleted. Terraform ignores `prevent_destroy` once a resource is gone from the configuration, so a shorter list of
-   * members would delete running members with their data. `roll` confirms that a member has left by detaching its
-   * volume.
+   * Returns postconditions that fail the plan if a member was dropped from the definition, but its instance still has
+   * its data volume or termination protection. `roll` detaches the volume once the member has left etcd.
+   *
+   * `prevent_destroy` cannot protect such a member: Terraform ignores it once a resource is gone from the
+   * configuration.
    * @see https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
    */
   private removalConditions(): Postcondition[] {
@@ -154,8 +157,9 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns the condition that no member without an instance was dropped from the definition, and adds its lookups.
-   * Such a member still has a vote. Its network interface shows that it exists.
+   * Returns a precondition that fails the plan if a member whose instance was terminated is dropped from the
+   * definition, because that member still has a vote in etcd. Adds data sources that find such members by their network
+   * interfaces.
    */
   private addTerminatedMemberCheck(): Precondition {
     const addLookup = (id: string, name: string, values: string[]): string => {
@@ -187,8 +191,8 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns the condition that members keep their addresses and new members get unused ones, and adds its locals.
-   * Default addresses depend on the position in the list, so an edit of the list can change them.
+   * Returns a precondition that deployed members keep their IP addresses, and that new members get unused ones. A
+   * default address depends on the member's position in `members`, so editing that list can change it by accident.
    */
   private addAddressCheck(): Precondition {
     const { cluster } = this;
@@ -214,7 +218,9 @@ export class DeployedMembers extends Construct {
     };
   }
 
-  /** Returns the condition that a member stays in its zone, and adds its local. A data volume cannot change zones. */
+  /**
+   * Returns a postcondition that a deployed member stays in its availability zone, which its EBS volume cannot leave.
+   */
   private addZoneCheck(): Postcondition {
     const byAddress = this.cluster.members.map(({ address, subnet }) => [address, subnet.availabilityZone]);
     const zones = addLocal(this, "zones_in_definition", Object.fromEntries(byAddress));
@@ -224,7 +230,10 @@ export class DeployedMembers extends Construct {
     };
   }
 
-  /** Returns the condition that TLS is not turned on or off. A replaced member could not connect to the others. */
+  /**
+   * Returns a postcondition that fails the plan if the definition turns TLS on or off for a deployed cluster. The first
+   * member to get the new setting could not connect to its peers.
+   */
   private tlsCondition(): Postcondition {
     const { tls, name } = this.cluster;
     const scheme = tls === undefined ? "http" : "https";
@@ -248,7 +257,10 @@ export class DeployedMembers extends Construct {
     };
   }
 
-  /** Returns the condition that etcd supports the change from the deployed releases, and adds its locals. */
+  /**
+   * Returns a precondition that fails the plan if etcd does not support the upgrade or downgrade from the deployed
+   * members' releases to the release in the definition.
+   */
   private addReleaseCheck(): Precondition {
     // User data contains the name of the tarball that was installed when the instance was created.
     const releases = addLocal(
@@ -302,19 +314,19 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns a Terraform expression for the ID of a member's present instance, for {@link REPLACES_TAG}.
+   * Returns a Terraform expression for the ID of a member's existing EC2 instance, or `"none"`.
    *
-   * Terraform ignores changes of that tag. Its planned value is therefore only the ID of an existing instance if the
-   * plan replaces this instance. There is no other way for a condition to detect this.
+   * The ID goes into the tag {@link REPLACES_TAG}, which is in `ignore_changes`. So the planned tag equals this ID only
+   * if the plan replaces the instance. Conditions have no other way to detect a replacement.
    */
   instanceIdOf({ name }: Pick<Member, "name">): string {
     return `try([for instance in ${this.instances} : instance.id if instance.tags["${MEMBER_TAG}"] == "${name}"][0], "none")`;
   }
 
   /**
-   * Returns a condition that fails if the plan creates a network interface for a member that has an instance. If the
-   * construct's path changes, all resources get new addresses, and Terraform deletes the old ones in spite of
-   * `prevent_destroy`.
+   * Returns a postcondition that fails the plan if it would create a new network interface for a member that already
+   * has an instance. This catches a renamed or moved construct, for which Terraform would delete and recreate all
+   * resources in spite of `prevent_destroy`.
    */
   interfaceCondition({ name }: Member): Postcondition {
     return {
@@ -323,7 +335,10 @@ export class DeployedMembers extends Construct {
     };
   }
 
-  /** Fails a plan that stops several members at once, because of `-replace` or a change of their network or disks. */
+  /**
+   * Fails a plan that would replace the instances of several running members at once, e.g. because of `-replace` or a
+   * change of their network or disks.
+   */
   addParallelReplacementCheck(instances: readonly Instance[]): void {
     const tags = instances.map(
       ({ friendlyUniqueId }) => `lookup(aws_instance.${friendlyUniqueId}.tags, "${REPLACES_TAG}", "")`,
@@ -347,8 +362,9 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Keeps Terraform from replacing an instance that EC2 refuses to terminate: it would stop the member and detach its
-   * volume first. AWS provider 5 turns termination protection off by itself, 6.8 and later do not.
+   * Fails a plan that would replace an instance with termination protection. Otherwise, Terraform would stop the member
+   * and detach its volume, and only then fail to terminate the instance. AWS provider 5 turns termination protection
+   * off by itself, 6.8 and later do not.
    * @see https://github.com/hashicorp/terraform-provider-aws/pull/43722
    */
   addTerminationProtectionCheck(instance: Instance, { name }: Member): void {

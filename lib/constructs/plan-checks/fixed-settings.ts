@@ -5,12 +5,14 @@ import { addLocal, hclString } from "../hcl-string";
 import { TerraformData } from "../terraform-data";
 
 /**
- * Records the settings that a deployed cluster cannot change in Terraform's state, and fails plans that change them.
+ * Fails plans that change an immutable setting of a deployed cluster: its name, region, VPC or the bucket's KMS key.
+ * Returns the `terraform_data` resource that saves the original values.
  *
  * `prevent_destroy` does not help here: these changes remove resources from the configuration, or hide the deployed
  * ones from the plan.
  *
- * @param uploads objects in the bucket. The record is created after them, so that a wrong key can still be corrected.
+ * @param uploads S3 objects to upload before the values are saved. If a wrong KMS key fails the upload, the user can
+ * still correct the key.
  */
 export function addFixedSettings(
   scope: Construct,

@@ -8,7 +8,8 @@ import type { MemberInstance } from "../resources/member-instance";
 import type { DeployedMembers } from "./deployed-members";
 
 /**
- * A Terraform `check` that warns about instances that are outdated or not running. For Terraform, neither is a change.
+ * A Terraform `check` block that warns about EC2 instances that differ from the definition or are not running. Without
+ * it, the plan would show neither.
  *
  * @see https://developer.hashicorp.com/terraform/language/block/check
  */

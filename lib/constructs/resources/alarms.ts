@@ -23,12 +23,15 @@ const NOTIFY_AFTER_MINUTES = 3;
 const REBOOT_AFTER_MINUTES = 5;
 
 const MAX_BACKUP_AGE_SECONDS = 2 * 3600;
-/** Period of the backup alarm. It is short, because a failed download in the same period hides a successful upload. */
+/**
+ * Period of the CloudWatch alarm for missing backups. The alarm counts uploads minus all S3 errors per period, so in a
+ * long period, a failed download would more often cancel out a successful upload.
+ */
 const BACKUP_PERIOD_SECONDS = 300;
 
 /**
- * Returns the `verify` command for alarm descriptions. It has a placeholder for the path, because a different path to
- * the definition must not change the alarms.
+ * Returns the `cdktf-etcd verify` command that the descriptions of CloudWatch alarms suggest. The path of the
+ * definition appears as a placeholder, so that moving that file does not change the alarms.
  */
 const verifyCommand = ({ stackOption }: AwsCluster): string =>
   commandFor("verify", { ...IN_ANY_SHELL, cluster: undefined, lacksDefinition: true, stack: stackOption });
@@ -40,8 +43,9 @@ interface AlarmsProps {
 }
 
 /**
- * Adds the alarms of `aws.alarms`. Their names do not contain the instance's ID, so Terraform updates them after a
- * replacement. If that fails halfway, the alarm still watches the old instance, and notifies.
+ * Adds CloudWatch alarms if `aws.alarms` is set: a status alarm and a reboot alarm per member, and one for missing
+ * backups. Alarms are named after members, not instance IDs, so they outlive an instance, and notify if its replacement
+ * fails halfway.
  */
 export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsProps): void {
   const { alarms, region } = cluster.aws;

@@ -21,20 +21,23 @@ import { addLocal, hclString, addExpressionLocal } from "../hcl-string";
 import { TerraformData } from "../terraform-data";
 import { addBucketObject, type Storage } from "./bucket";
 
-/** Folder for the scripts and units to upload, relative to the stack's folder. All clusters of a stack share it. */
+/**
+ * Folder with the members' scripts and systemd units that are uploaded to S3, relative to the synthesized stack's
+ * folder. All clusters of a stack share it.
+ */
 const PROGRAM_ASSETS = "assets/programs";
 
 const CA_FILES: readonly TlsFile[] = ["client-ca.crt", "peer-ca.crt"];
 
-/** `source_hash` of a missing file. */
+/** Placeholder for the `source_hash` of an S3 object whose local file is missing. */
 export const NOT_FOUND = "not found";
 
-/** `source_hash` of a file in {@link PLANNED_FILES}. */
+/** Placeholder for the `source_hash` of a certificate or key that is not issued yet, because this is a dry run. */
 const NOT_ISSUED = "not issued yet";
 
 /**
- * Key of the context in which a dry run lists the certificates that a real run would have issued. The plan treats them
- * and their keys as new files.
+ * CDKTF context key under which a dry run lists the certificate files that a real run would have issued. The Terraform
+ * plan treats these certificates and their private keys as new files instead of missing ones.
  */
 export const PLANNED_FILES = "cdktf-etcd:plannedFiles";
 
@@ -98,7 +101,7 @@ const hashOf = (pathExpression: string): string => `\${try(filesha256(${pathExpr
 
 interface TlsObject {
   readonly key: string;
-  /** Path relative to the project's folder. */
+  /** Path of the certificate or private key to upload, relative to the project's folder. */
   readonly file: string;
   /** Whether the private key is missing on this machine. Terraform then ignores changes of the file. */
   readonly lacksLocalKey: boolean;
@@ -139,12 +142,15 @@ export function lacksLocalKey(
   return !existsSync(keyFile) && !isPlanned(scope, keyFile);
 }
 
-/** Construct ID of a file's object in the scope of the member. */
+/** Returns the construct ID of the S3 object for a member's TLS file, e.g. `peer_crt` for `peer.crt`. */
 export function tlsObjectId(name: TlsFile): string {
   return name.replace(/\W/g, "_");
 }
 
-/** Adds the scripts and units that each member downloads when it starts. User data pins their checksums. */
+/**
+ * Adds S3 objects for the scripts and systemd units that each member downloads when it starts. The instance's user data
+ * pins their checksums.
+ */
 export function addProgramObjects(scope: Construct, storage: Storage): S3Object {
   // CDKTF's TerraformAsset only copies existing files, and has a hash in its path, which defeats a diff of two folders.
   afterSynthesis(TerraformStack.of(scope), (stackFolder) => {

@@ -17,7 +17,7 @@ import type { Account } from "../account";
 import { keepUntagged } from "../aspect-tags";
 import { tagsFor } from "../tags";
 
-/** Returns a lifecycle rule that deletes replaced and deleted objects after a day. */
+/** Returns an S3 lifecycle rule that deletes noncurrent object versions under `prefix` after one day. */
 const rule = (id: string, prefix: string) => ({
   id,
   status: "Enabled",
@@ -26,7 +26,7 @@ const rule = (id: string, prefix: string) => ({
 });
 
 /**
- * Rules for when S3 deletes old backups, replaced keys and incomplete uploads.
+ * S3 lifecycle rules that delete old backups, replaced private keys and incomplete uploads.
  * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html
  */
 const LIFECYCLE_RULES = [
@@ -179,10 +179,10 @@ function addBucketKey(scope: Construct, cluster: AwsCluster): string {
   return key.arn;
 }
 
-/** The content of an object: a file that Terraform reads, or text that is not secret. */
+/** The content of an S3 object: a file that Terraform reads, or text that is not secret. */
 type Body =
   | {
-      /** Path relative to the stack's folder. */
+      /** Path of the file to upload, relative to the synthesized stack's folder. */
       readonly source: string;
       /** Hash of the file. If it changes, the file is uploaded again. @default - the file never changes */
       readonly sourceHash?: string;

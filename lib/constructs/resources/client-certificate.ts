@@ -13,7 +13,10 @@ import type { Storage } from "./bucket";
 import { NOT_FOUND, addTlsObject } from "./bucket-objects";
 import { decryptStatement } from "./member-role";
 
-/** Matches the name of an IAM role, or a Terraform reference to anything but an ARN or a security group. */
+/**
+ * Matches an IAM role name, or a Terraform reference that could be one. References to an ARN or a security group are
+ * likely mistakes, and do not match.
+ */
 const ROLE_NAME = /^[\w+=,.@-]{1,64}$|\$\{(?!aws_security_group\.|.*\.arn\}$)/;
 
 /** S3 URLs of an application's PEM files, for `aws s3 cp`. */

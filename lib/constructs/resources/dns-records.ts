@@ -4,7 +4,7 @@ import { Construct } from "constructs";
 import { CLIENT_PORT, PEER_PORT, type AwsCluster } from "../../cluster/cluster";
 import { tagsFor } from "../tags";
 
-/** How long clients cache a record after it was removed. The address of a member does not change. */
+/** TTL of the cluster's DNS records. It only matters when membership changes, because members keep their addresses. */
 const TTL_SECONDS = 300;
 
 /**

@@ -38,11 +38,11 @@ export interface MemberInstanceProps extends MemberRoleProps {
   readonly deployed: DeployedMembers;
   readonly securityGroup: SecurityGroup;
   readonly amiId: string;
-  /** Returns the cluster with all additions to cloud-init, which are only complete at synthesis. */
+  /** Returns the cluster's definition with all that `EtcdCluster.addCloudInit` has added. Call it at synthesis. */
   readonly finalCluster: () => AwsCluster;
   /** Name of the spread placement group. @default - no placement group */
   readonly placementGroupName: string | undefined;
-  /** Other resources that the instance needs when it starts. */
+  /** Resources shared by all members that must exist before the instance boots, e.g. S3 objects and VPC endpoints. */
   readonly dependsOn: readonly ITerraformDependable[];
 }
 
@@ -58,9 +58,9 @@ export class MemberInstance extends Construct {
   readonly networkInterface: NetworkInterface;
   /** The attachment of the data volume, which is the last resource that a member needs to start. */
   readonly attachment: VolumeAttachment;
-  /** @internal IDs for the stack's outputs. */
+  /** The member's resource IDs, zone and instance settings, for the Terraform outputs. @internal */
   readonly outputs: NonNullable<MemberOutput["aws"]>;
-  /** @internal Terraform expression for a text that names the outdated settings of the instance; empty without any. */
+  /** Terraform expression for a text that lists where the instance differs from the definition, or `""`. @internal */
   readonly pendingChanges: string;
 
   /** Creates the member's resources. @internal Only `EtcdCluster` creates members. */
@@ -205,9 +205,11 @@ export class MemberInstance extends Construct {
   }
 
   /**
-   * Returns the entry of `ignore_changes` for volume tags: all of them if a provider has default tags, or else only
-   * `Name`. The provider reads the tags of all attached volumes as one map, and leaves out its default tags. With
-   * default tags, plans would therefore never be empty, or remove tags from the data volume.
+   * Returns the instance's `ignore_changes` entry for `volume_tags`: the whole map if an AWS provider has
+   * `default_tags`, or else only `Name`.
+   *
+   * The provider reads the tags of all attached volumes into that one map, but leaves out its default tags. This would
+   * cause a perpetual diff, or remove tags from the data volume.
    */
   private ignoredVolumeTags(): string {
     return hasDefaultTags(this) ? "volume_tags" : 'volume_tags["Name"]';
@@ -235,14 +237,17 @@ function encryptionOf({ aws }: AwsCluster) {
   return { encrypted: true, ...(kmsKeyId !== undefined && { kmsKeyId }) };
 }
 
-/** The tag by which the plan's checks detect a replacement: see {@link DeployedMembers.instanceIdOf}. */
+/**
+ * Returns a tag with the ID of the member's existing instance. Terraform conditions use it to detect that a plan
+ * replaces the instance: see {@link DeployedMembers.instanceIdOf}.
+ */
 function replacesTag({ deployed, member }: MemberInstanceProps) {
   return { [REPLACES_TAG]: `\${${deployed.instanceIdOf(member)}}` };
 }
 
 /**
- * Returns a function that renders the member's user data. CDKTF asks for the text several times, but it is only
- * rendered again if there are new additions.
+ * Returns a function that renders the member's user data. The text is cached until the next `addCloudInit` call,
+ * because CDKTF asks for it several times.
  */
 function lazyUserData({ finalCluster, member }: MemberInstanceProps): () => string {
   let rendered: { cluster: AwsCluster; text: string } | undefined;
@@ -254,8 +259,9 @@ function lazyUserData({ finalCluster, member }: MemberInstanceProps): () => stri
 }
 
 /**
- * Adds a placement group whose instances run on separate racks, with at most seven instances per zone. It is free, and
- * also exists if the definition does not use it, because members leave it one at a time.
+ * Adds a spread placement group, which puts instances on separate racks (at most seven per zone). The group is free,
+ * and is created even if `aws.placement` is not `spread`: after a change of that key, instances stay in the group until
+ * they are replaced.
  * @see https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/placement-strategies.html#placement-groups-spread
  */
 export function addPlacementGroup(scope: Construct, cluster: AwsCluster): PlacementGroup {

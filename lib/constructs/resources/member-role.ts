@@ -28,7 +28,7 @@ export interface MemberRoleProps {
   readonly cluster: AwsCluster;
   readonly member: AwsMember;
   readonly network: Network;
-  /** Policy documents for the role, by the CIDR of the member's subnet. */
+  /** IAM policy documents that deny access to the bucket from outside the VPC, by the CIDR of the member's subnet. */
   readonly restrictions: ReadonlyMap<string, string[]>;
   readonly storage: Storage;
   /** Trust policy of the role. */
@@ -43,8 +43,8 @@ interface MemberRole {
 }
 
 /**
- * Permissions for the agent of Session Manager. AWS's policy AmazonSSMManagedInstanceCore would also allow reading all
- * parameters of the account. These actions do not support resource restrictions.
+ * IAM statement with the minimal permissions for the Session Manager agent, whose actions cannot be limited to
+ * resources. It replaces AmazonSSMManagedInstanceCore, which would allow reading all SSM parameters of the account.
  * @see https://docs.aws.amazon.com/systems-manager/latest/userguide/getting-started-create-iam-instance-profile.html
  * @see
  * https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazonsessionmanagermessagegatewayservice.html
@@ -75,7 +75,7 @@ export function addEc2TrustPolicy(scope: Construct, id: string, account: Account
 
 /**
  * Adds the IAM role and instance profile of a member. In the bucket, the role can read only the member's own files, the
- * shared scripts and units, the tarballs, and the files of a restore.
+ * shared scripts and systemd units, the etcd tarballs, and the files of a restore.
  */
 export function addMemberRole(
   scope: Construct,
@@ -136,8 +136,9 @@ export function addMemberRole(
 }
 
 /**
- * Returns the part of a construct ID that identifies an attached policy. The index is used only if the ARN is a token:
- * if a policy moved in the list, Terraform could attach it again before it detaches it.
+ * Returns the construct ID suffix for a role's policy attachment: the sanitized ARN, or `index` if the ARN is a token.
+ * The ARN is preferred, because with an index, reordering the list could make Terraform detach a policy that it has
+ * just attached.
  */
 function idOf(policyArn: string, index: number): string {
   return Token.isUnresolved(policyArn)
@@ -183,7 +184,7 @@ function bucketStatements(member: AwsMember, storage: Storage): DataAwsIamPolicy
   ];
 }
 
-/** Returns a policy statement that allows S3 to decrypt these objects for the role. */
+/** Returns an IAM statement that allows `kms:Decrypt` with the bucket's key, only through S3 and for these objects. */
 export function decryptStatement(
   storage: Storage,
   objectArns: readonly string[],

@@ -11,7 +11,7 @@ import type { ZoneChecks } from "../plan-checks/zone-checks";
 import { tagsFor } from "../tags";
 import type { Storage } from "./bucket";
 
-/** A subnet of the definition, for members. */
+/** A new or existing subnet in which members run, with the resources that they have to wait for. */
 export interface MemberSubnet {
   readonly id: string;
   /** Zone in which the subnet was created. */
@@ -26,9 +26,12 @@ export interface MemberSubnet {
 export interface Network {
   readonly vpcId: string;
   subnet(definition: AwsSubnet): MemberSubnet;
-  /** IDs of the subnets for the user's own resources. In a new VPC, those cannot take a member's address. */
+  /**
+   * IDs of the members' subnets, in which users can place their own resources. In a new VPC, a resource that uses these
+   * IDs is created after the members' IP addresses are reserved, so it cannot take one.
+   */
   readonly sharedSubnetIds: readonly string[];
-  /** Route tables of the subnets, as far as they are known. */
+  /** IDs of the subnets' route tables. In an existing VPC, only those that the definition lists. */
   readonly routeTableIds: readonly string[];
   /** ID of the prefix list for S3. */
   readonly s3PrefixListId: string;
@@ -80,7 +83,10 @@ export class ExistingNetwork extends Construct implements Network {
     return { id: idOf(definition), availabilityZone, checks: [found], routes };
   }
 
-  /** Reads the subnet and compares it with the definition, which determines addresses and volumes. */
+  /**
+   * Adds a data source for an existing subnet, which fails the plan if the subnet's zone, CIDR or VPC differs from the
+   * definition. The members' addresses and the zones of their volumes are derived from the definition's values.
+   */
   private addSubnetLookup(id: string, subnet: AwsSubnet, zoneChecks: ZoneChecks): DataAwsSubnet {
     const postcondition = (attribute: string, key: string, expected: string) => ({
       condition: `\${self.${attribute} == ${hclString(expected)}}`,
@@ -112,7 +118,7 @@ interface S3EndpointProps {
   readonly cluster: AwsCluster;
   readonly vpcId: string;
   readonly routeTableIds: string[];
-  /** Limits access through the endpoint; see {@link addS3EndpointPolicy}. */
+  /** Endpoint policy that limits which buckets can be reached; see {@link addS3EndpointPolicy}. */
   readonly policy?: DataAwsIamPolicyDocument | undefined;
 }
 
@@ -132,15 +138,15 @@ export function addS3Endpoint(
   });
 }
 
-/** Name of the gateway endpoint's service, and of the prefix list for S3. */
+/** Returns S3's service name in the cluster's region, which identifies its VPC endpoint service and prefix list. */
 function s3ServiceName({ aws }: AwsCluster): string {
   return `com.amazonaws.${aws.region}.s3`;
 }
 
 /**
  * Adds a policy document that limits the S3 endpoint to the cluster's bucket and the repositories of Amazon Linux, so
- * that a member cannot copy data to a different bucket. If the definition adds policies to the members' roles, these
- * policies determine the buckets.
+ * that a member cannot copy data to a different bucket. If `aws.rolePolicyArns` is set, the endpoint allows all buckets
+ * to this account, and only IAM policies limit the access.
  */
 export function addS3EndpointPolicy(
   scope: Construct,

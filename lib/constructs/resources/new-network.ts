@@ -79,12 +79,15 @@ export class NewNetwork extends Construct implements Network {
     this.internetRoute = this.addInternetRoute(routes, cidr);
   }
 
-  /** Reservations of the members' addresses. AWS does not give these addresses to other resources. */
+  /**
+   * The CIDR reservation that is created last in each subnet. A resource that depends on these is created after all
+   * members' IP addresses are reserved, so it cannot take one.
+   */
   get reservations(): readonly Ec2SubnetCidrReservation[] {
     return [...this.subnets.values()].map(({ reservation }) => reservation);
   }
 
-  /** IDs of the members' subnets. Resources that use these IDs are created after the reservations. */
+  /** IDs of the members' subnets. A resource that uses them is created after the members' addresses are reserved. */
   get sharedSubnetIds(): readonly string[] {
     return this.reservations.map(({ subnetId }) => subnetId);
   }
@@ -131,7 +134,7 @@ export class NewNetwork extends Construct implements Network {
   /**
    * Reserves the members' addresses in a subnet, so that AWS does not assign them to other resources. Existing
    * resources keep their addresses.
-   * @returns the last reservation to be created
+   * @returns the reservation that is created last; depend on it to wait for all of them
    * @see https://docs.aws.amazon.com/vpc/latest/userguide/subnet-cidr-reservation.html
    */
   private addAddressReservations(

@@ -21,9 +21,9 @@ const NO_CLIENTS =
   "a cluster in an existing VPC has no clients by default. Call allowFrom, or set aws.clientAccess";
 
 /**
- * The members' security group. Allows clients in the definition and other members to connect to the members. Outbound,
- * members can connect to each other and S3, in an existing VPC to interface endpoints, and to other addresses only if
- * the definition requires it. Security groups do not filter Amazon's DNS, NTP and instance metadata.
+ * The members' security group. Inbound, it allows the members themselves, and the configured clients and metrics
+ * scrapers. Outbound, it allows the members, S3 and VPC endpoints, and the internet only if the definition requires it.
+ * Security groups do not filter Amazon's DNS, NTP and instance metadata.
  * @see https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html#security-group-basics
  */
 export class SecurityGroup extends Construct {
@@ -32,7 +32,10 @@ export class SecurityGroup extends Construct {
   readonly outbound: VpcSecurityGroupEgressRule[] = [];
   /** IPv4 ranges of the clients. {@link addClient} changes this list. */
   readonly clientCidrs: string[] = [];
-  /** IDs of the rules that allow the whole of a new VPC. Undefined once a client is named. */
+  /**
+   * Construct IDs of the default ingress rules, which allow every address of a new VPC to connect as a client.
+   * Undefined once clients are configured explicitly.
+   */
   private defaultRules: string[] | undefined;
   private readonly metricsPort: number | undefined;
 
@@ -148,8 +151,9 @@ export class SecurityGroup extends Construct {
   }
 
   /**
-   * Returns the part of a rule's name that identifies its source. Names depend only on the source, not on its place in
-   * a list: if a rule got a new name, EC2 would reject it as a duplicate of the old one.
+   * Returns the part of an ingress rule's construct ID that identifies its source, e.g. `10-0-0-0-16`. The ID must be
+   * stable, so it contains no list index: Terraform would create a renamed rule again, which EC2 rejects as a
+   * duplicate.
    */
   private nameOf(source: string): string {
     if (!Token.isUnresolved(source)) return source.replace(/[./]/g, "-");
@@ -185,7 +189,7 @@ function rangeWidthCondition(cidr: string, use: "clients" | "metrics"): Precondi
   };
 }
 
-/** Properties that all rules share. */
+/** Returns the protocol, port range, description and tags of a security group rule for one TCP port. */
 export function tcpRule(cluster: AwsCluster, id: string, port: number, description: string) {
   return {
     ipProtocol: "tcp",

@@ -56,8 +56,8 @@ function addVpcOnlyPolicy(
 }
 
 /**
- * Returns a list with the policy's JSON if the subnet has a route to the S3 endpoint, and an empty list otherwise. Adds
- * a lookup for an existing subnet, which may reach S3 in a different way, e.g. through a NAT gateway.
+ * Returns `[policy.json]` if the subnet routes S3 traffic through the cluster's gateway endpoint, or else an empty
+ * list. For an existing subnet, a data source checks the route table, because the subnet may use a NAT gateway instead.
  */
 function addEndpointRouteLookup(
   scope: Construct,

@@ -26,19 +26,19 @@ export interface ApplicationConfiguration extends ClientConfiguration {
 
 type Application = "kube-apiserver" | "k3s" | "patroni";
 
-/** Something that an application lacks, and the commands that provide it. */
+/** A missing prerequisite for an application to use etcd, e.g. a certificate, and the shell commands that create it. */
 interface Need {
   readonly what: string;
   readonly commands: string[];
 }
 
 /**
- * Returns the endpoints and credentials for Kubernetes or Patroni. Connects as the operator, and warns if the
- * application's user or permission is missing.
+ * Returns the endpoints and credentials for Kubernetes or Patroni. Connects to the cluster as its administrator, and
+ * warns if the application's etcd user or permissions are missing.
  *
- * @param application also the suggested client name. Patroni needs a password and a prefix; the others need the role
- * root.
- * @throws {UsageError} if the application would get the operator's certificate, or one with which it cannot log in
+ * @param application the application to configure. Patroni needs a password and access to a key prefix; kube-apiserver
+ * and k3s need the role root.
+ * @throws {UsageError} if the application would get the administrator's certificate, or one with which it cannot log in
  * @throws {ExternalError} if its certificate has to be issued; the remedy has all missing commands
  */
 export async function applicationConfiguration(
@@ -128,7 +128,7 @@ interface FoundUser {
 /**
  * Reads an application's etcd user and its access from the cluster.
  *
- * @returns undefined, after a warning, if the cluster cannot be asked
+ * @returns undefined, after a warning, if the cluster is unreachable or rejects the request
  */
 function readUser(
   name: string,

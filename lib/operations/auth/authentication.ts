@@ -22,8 +22,8 @@ import { applicationLeaves } from "../../pki/inventory";
 import { planPki, type LeafPlan } from "../../pki/plan";
 
 /**
- * Returns the certificates in `pki/` of applications that cannot log in with authentication enabled. Each application
- * needs a user of its name, with a password if its certificate has no common name.
+ * Returns the client certificates in `pki/` whose applications would be locked out if etcd authentication were enabled.
+ * An application needs an etcd user with its name, and a password too if its certificate has no common name.
  */
 export const lockedOut = (
   cluster: Cluster,
@@ -41,9 +41,10 @@ export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
 export const listUsers = (member: MemberClient) => member.call(({ auth }, call) => auth.userList(call));
 
 /**
- * Plans the changes that the definition's `auth` requires. `auth` must be set. Changes nothing.
+ * Plans how to make etcd's authentication match the definition's `auth`, which must be set: which users need the role
+ * root, and whether to enable or disable authentication. Changes nothing.
  *
- * @returns `summary` has lines for the plan, and `switches` is whether authentication is turned on or off
+ * @returns `summary` has the lines to show to the user, and `switches` is whether authentication is turned on or off
  * @throws {UsageError} if a user that would get the role root may belong to an application
  * @throws EndpointProblem
  */
@@ -130,10 +131,12 @@ function conflictError(
 }
 
 /**
- * Enables or disables authentication according to `auth`, which must be set. First grants the role root to the managed
- * users that lack it. If this is interrupted, the next run continues.
+ * Enables or disables etcd authentication according to the definition's `auth`, which must be set. For `auth: true`,
+ * first grants the role root to the users `root` and `operator`, and to the members' users. Safe to repeat after an
+ * interruption.
  *
- * @param force enables authentication first, and only then rejects users that may belong to an application
+ * @param force enable authentication even if an application may have created one of these users, and throw only
+ * afterwards
  * @throws {UsageError} as {@link planAuth} does
  * @throws {ExternalError} if the members reject a request
  */

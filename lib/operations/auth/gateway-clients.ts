@@ -19,7 +19,9 @@ import { gatewayAccess } from "../../verification/checks/gateway";
 import { openOptions } from "../options";
 
 /**
- * Issues client certificates without a common name, after checking that this is safe for the running members.
+ * Issues client certificates without a common name, which clients of etcd's HTTP gateway need if authentication is
+ * enabled. First checks that the gateway of each running member has its own certificate, so that such clients cannot
+ * act as the member's user.
  *
  * @throws {UsageError} if a name is invalid
  * @throws {ExternalError} unless the gateway of every member is known to have its own certificate

@@ -42,7 +42,7 @@ export interface GrantRequest {
   readonly password?: string | undefined;
 }
 
-/** One step of a grant or revocation. `isNeeded` is false if the cluster already has its result. */
+/** One change to etcd's users, roles or permissions. `isNeeded` is false if the change is already in effect. */
 export type GrantStep = { readonly isNeeded: boolean } & (
   | { readonly kind: "role" }
   | { readonly kind: "user-role"; readonly role: string }
@@ -51,7 +51,7 @@ export type GrantStep = { readonly isNeeded: boolean } & (
   | {
       readonly kind: "grant" | "revoke";
       readonly requested: Permission;
-      /** Access of the role to these keys after the change. */
+      /** The role's read and write access to the requested key range after this step. */
       readonly result: Access;
     }
 );
@@ -60,15 +60,17 @@ export interface GrantReport {
   readonly isAuthEnabled: boolean;
   readonly steps: readonly GrantStep[];
   readonly users: readonly { readonly user: string; readonly roles: readonly Role[] }[];
-  /** All users with full access, including those that the request does not name. */
+  /** All etcd users who can write every key, even if the report is about a single user. */
   readonly fullAccess: readonly FullAccess[];
 }
 
 /**
- * Grants or revokes permissions. Creates the role and the user if they are missing.
+ * Grants or revokes an etcd user's permissions, through a role of the same name. A grant creates the role and the user
+ * if they are missing. Returns the steps and the resulting permissions.
  *
- * @throws {UsageError} for a new user without a password or TLS, or if a different client could get the access
- * @throws {ExternalError} if the user does not exist
+ * @throws {UsageError} if a new user has no password in a cluster without TLS, or if a shared role or an existing
+ * password could give the access to a different client
+ * @throws {ExternalError} if a revocation finds neither the user nor its role
  * @throws EndpointProblem
  */
 export async function changePermissions(
@@ -102,8 +104,8 @@ export async function changePermissions(
 }
 
 /**
- * Throws if a user of a different name has the role, and so would also get the access. Before authentication was
- * enabled, any client could create the role for itself.
+ * Throws if `role` is held by any etcd user except the one of the same name, because a grant to the role would reach
+ * that user too. Any client could have given itself the role while authentication was off.
  */
 async function refuseSharedRole(member: MemberClient, role: string): Promise<void> {
   const others = (await readNames(member)).users.filter((user) => user !== role);
@@ -121,8 +123,8 @@ async function refuseSharedRole(member: MemberClient, role: string): Promise<voi
 }
 
 /**
- * Throws if the request's password cannot be added to an existing user, or if the user's current password cannot be
- * trusted. While authentication is off, any client can set a password, and no login can test it.
+ * Checks an existing etcd user's password before a grant. Throws if the request has a password but the user has none
+ * (etcd cannot add one), or if the grant would rely on a password that any client could have set while auth was off.
  */
 async function checkPassword(
   member: MemberClient,
@@ -148,8 +150,8 @@ async function checkPassword(
 }
 
 /**
- * Returns an `etcdctl user` command for advice. It has quotes and `--`, because names from etcd can contain any
- * character, and can look like options.
+ * Returns an `etcdctl user` command to suggest in messages. Names are shell-quoted and follow `--`, because etcd's user
+ * and role names can contain any character, and can look like options.
  */
 export const userCommand = (verb: "delete" | "revoke-role", ...names: string[]): string =>
   `${commandFor("etcdctl")} user ${verb} -- ${names.map(quoteForShell).join(" ")}`;
@@ -194,14 +196,16 @@ async function readReport(member: MemberClient, names: AuthNames, name?: string)
   };
 }
 
-/** Returns the prefix whose keys the range covers exactly, or undefined if there is none. Empty means all keys. */
+/**
+ * Converts a key range to the equivalent prefix (empty for all keys). Returns undefined if it is not a prefix range.
+ */
 export function prefixOf(range: KeyRange): Buffer | undefined {
   return [Buffer.alloc(0), range.key].find((prefix) => isSameRange(range, prefixRange(prefix)));
 }
 
 /**
- * Returns the `grant` options that recreate the access of these roles, one string per command. Unknown prefixes appear
- * as `PREFIX`.
+ * Returns the options of `cdktf-etcd grant` that recreate the access of these roles, one string per command. The
+ * placeholder `PREFIX` appears for a range that is not a prefix, or if the roles have no permissions.
  */
 export function grantOptionsFor(roles: readonly Role[]): string[] {
   if (roles.some(({ name }) => name === ROOT)) return ["--root"];
@@ -223,7 +227,7 @@ export const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.ke
 /**
  * Returns the shell commands that create a user with a password.
  *
- * @param user `exists` is whether it exists without a password; `access` has the options of `grant`
+ * @param user if `exists`, the user is deleted first. `access` has options for `cdktf-etcd grant`, e.g. `--read`.
  */
 export function passwordCommands(
   { name, exists, access }: { name: string; exists: boolean; access: string },
@@ -303,8 +307,8 @@ async function readUser(member: MemberClient, name: string): Promise<UserState> 
 }
 
 /**
- * Returns the steps that fulfill the request. Their order ensures that the user never has more permissions than
- * requested, even if a step fails.
+ * Returns the changes to etcd's users and roles for a grant or revocation. Their order ensures that the user never has
+ * more permissions than requested, even if a step fails.
  */
 function planSteps(state: UserState, request: GrantRequest): GrantStep[] {
   const { name, kind, permissions, password, isRoot = false } = request;
@@ -350,8 +354,8 @@ function accessTo(permissions: readonly Permission[], range: Permission): Access
 }
 
 /**
- * Applies one step to etcd. Steps must run one at a time, because each change of users and roles invalidates the token
- * of the client.
+ * Applies one change of a user, role or permission to etcd. Steps must run one at a time, because each such change
+ * invalidates the client's auth token.
  */
 async function applyStep(member: MemberClient, name: string, step: GrantStep): Promise<unknown> {
   switch (step.kind) {

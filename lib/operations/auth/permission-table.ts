@@ -4,8 +4,8 @@ import { joinAnd, quoteForShell } from "../../common/messages";
 import { prefixOf, type Access, type GrantReport, type Role } from "./grant";
 
 /**
- * Formats users, their roles and their permissions as a table. Names are quoted, so that one user cannot look like
- * another.
+ * Formats users, their roles and their permissions as a table. Names are shell-quoted, so that a name with special
+ * characters cannot imitate a different user.
  */
 export function permissionTable(users: GrantReport["users"]): string {
   const rows = users.flatMap(({ user, roles }) => {
@@ -35,7 +35,7 @@ export function rangeWords(range: KeyRange): string {
   return isToTheEnd ? `${keyText(key)} and all greater keys` : `${keyText(key)} up to ${keyText(end)}`;
 }
 
-/** Formats a key for display. Keys that are not printable text are quoted and escaped like Go's `%q`. */
+/** Formats a key for display. Keys that are not printable text are quoted with `\xNN` escapes. */
 function keyText(key: Buffer): string {
   const text = textOf(key);
   if (text !== null && /^[^\s"\\\p{C}]+$/u.test(text)) return text;

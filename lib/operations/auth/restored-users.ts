@@ -22,8 +22,8 @@ import { applyAuth, lockedOut, lockoutWarning } from "./authentication";
 import { grantOptionsFor, listPermissions, passwordCommands, userCommand, type GrantReport } from "./grant";
 
 /**
- * Warning that clients with a password must restart after a restore. A member waits until it reaches the Raft index in
- * a client's token, and a restore resets the index: see `isValidSimpleToken` in
+ * Warning that clients with a password must restart after a restore. Their auth tokens contain a Raft index, which a
+ * member waits to reach. A restore resets the index, so their requests hang: see `isValidSimpleToken` in
  * https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/simple_token.go.
  */
 const RESTART_WARNING =
@@ -32,7 +32,7 @@ const RESTART_WARNING =
 const FINISHED = "do not restore again: the data is restored, and authentication is enabled";
 
 /**
- * Warns about the users and roles that were added or changed since the backup.
+ * Warns about etcd users and roles that clients added or changed after a restore, before authentication was enabled.
  *
  * @returns an error if such a user has the role root
  */
@@ -136,7 +136,7 @@ function refuseConflicts({ users }: Authentication, cluster: Cluster): void {
 /**
  * Returns the shell commands that give an application the access that it had before the restore.
  *
- * @param exists whether the backup has its user
+ * @param exists whether the application's etcd user exists in the restored backup
  */
 function grantCommands(leaf: LeafPlan, exists: boolean, present: GrantReport | undefined): string[] {
   const { owner: name, hasCommonName, keyFile } = leaf;
@@ -147,7 +147,10 @@ function grantCommands(leaf: LeafPlan, exists: boolean, present: GrantReport | u
   });
 }
 
-/** Applies `auth: true` after a restore, and reports what clients changed before that. */
+/**
+ * Enables etcd authentication after a restore, if the definition has `auth: true`. Warns about users and roles that
+ * clients changed while authentication was still off, and throws if such a user has the role root.
+ */
 async function applyToRestored(backup: Authentication | undefined, cluster: Cluster, context: BackupContext) {
   const { withClient } = context;
   if (cluster.auth !== true) return;

@@ -15,7 +15,7 @@ import { permissionTable } from "../auth/permission-table";
 import { verifyCluster } from "../verify";
 import type { ChangeContext, Phase, PhaseWork, RunState } from "./phase";
 
-/** Applies the key `auth` of the definition. */
+/** Phase of `up` and `roll` that enables or disables etcd authentication, according to `auth` in the definition. */
 export const authentication: Phase = async ({ scope, machines, clusterState }, context) => {
   const { cluster } = context;
   if (cluster.auth === undefined || scope === "removals") return NO_WORK;
@@ -42,8 +42,8 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
 };
 
 /**
- * Returns the work that enables authentication in a new cluster. It needs no confirmation, because there are no clients
- * that could be locked out.
+ * Plans to enable authentication in a new cluster once its members have started. This needs no confirmation, because
+ * there are no clients yet that could be locked out.
  */
 const enableInNewCluster = (machines: Machines | undefined, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
@@ -55,8 +55,8 @@ const enableInNewCluster = (machines: Machines | undefined, context: ChangeConte
 });
 
 /**
- * Enables authentication once the members that Terraform has just created have a leader. If they have none in time,
- * `isAuthPending` stays set.
+ * Waits until the members that Terraform has just created elect a leader, then enables authentication. If the wait
+ * times out, sets `outcome.isAuthPending` instead.
  */
 async function enableAfterBoot({ outcome }: RunState, context: ChangeContext): Promise<void> {
   const { options, io } = context;
@@ -73,7 +73,11 @@ async function enableAfterBoot({ outcome }: RunState, context: ChangeContext): P
   outcome.isAuthPending = false;
 }
 
-/** Returns work that plans, confirms and applies `auth` only after the member steps have brought back the quorum. */
+/**
+ * Postpones the authentication changes to the end of the run, for a cluster whose users cannot be read yet, e.g.
+ * without a quorum. The returned `run` plans, prints and applies them, and asks before it turns authentication on or
+ * off.
+ */
 const planLater = (machines: Machines, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
   notes: ["check authentication at the end, because the users cannot be read yet"],
@@ -113,8 +117,8 @@ async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext)
 }
 
 /**
- * Applies `auth`. First asks for confirmation again if a client has added users or permissions since the plan was
- * shown.
+ * Applies the definition's `auth` setting. Before it enables authentication, asks for confirmation if etcd has users or
+ * permissions that are missing from `shown`, the plan lines that were printed earlier.
  */
 async function applyAsShown(shown: string[], client: ClusterClient, context: ChangeContext): Promise<void> {
   const { cluster, io } = context;

@@ -6,7 +6,10 @@ import { NO_WORK } from "../../targets/target";
 import { releaseChangeOf } from "./etcd-version";
 import type { Phase, PhaseWork } from "./phase";
 
-/** Takes a backup before changes that only a restore could undo. */
+/**
+ * Phase of `up` and `roll` that takes a backup before a risky change: if etcd's minor version changes, or if a running
+ * member's data files have been deleted.
+ */
 export const backupFirst: Phase = (survey, { backUp }) => {
   const { scope, machines, clusterState, steps } = survey;
   if (scope === "infrastructure") return NO_WORK;
@@ -38,8 +41,8 @@ function hasDeletedFiles({ actual, listed }: ClusterState): boolean {
 }
 
 /**
- * Work that postpones the backup before an upgrade. The phase `members` takes the backup as soon as the stopped members
- * have brought the quorum back.
+ * Plan entry that postpones the pre-upgrade backup, for a cluster without a quorum. It only sets `isBackupDue`; the
+ * `members` phase takes the backup once it has started enough members for a quorum.
  */
 const BACK_UP_LATER: PhaseWork = {
   ...NO_WORK,

@@ -3,8 +3,8 @@ import { applyQuestion } from "../../project/io";
 import type { ChangeContext } from "./phase";
 
 /**
- * Cancels a restore that was interrupted while it stopped the members. This runs before the plan, with its own
- * confirmation, because the guards and the plan need running members.
+ * Cancels a restore that was interrupted while it was still stopping the members, after asking the user. `up` and
+ * `roll` call this first, because their planning and safety checks need running members.
  */
 export async function cancelRestore({
   cluster,

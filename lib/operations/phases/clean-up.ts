@@ -1,6 +1,9 @@
 import type { Phase } from "./phase";
 
-/** Runs the target's cleanup after the last member step, and reads the cluster's new outputs. */
+/**
+ * Phase of `up` and `roll` that runs the target-specific cleanup after all members have been changed, e.g. for removed
+ * members. It then stores the cluster's new outputs in the run's result.
+ */
 export const cleanUp: Phase = ({ preparation }) => ({
   ...preparation.cleanUp,
   async run({ clusterState, outcome }) {

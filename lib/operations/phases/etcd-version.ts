@@ -3,7 +3,10 @@ import { hasUnreachable } from "../../changes/unreachable";
 import { NO_WORK, type Survey } from "../../targets/target";
 import type { Phase } from "./phase";
 
-/** Prepares the cluster for members with a different minor version of etcd. */
+/**
+ * Phase of `up` and `roll` that enables etcd's downgrade mode before members restart with an older minor version, or
+ * cancels an unfinished downgrade that no longer applies.
+ */
 export const etcdVersion: Phase = (survey, { options: { timeoutMs }, io }) => {
   const change = releaseChangeOf(survey);
   if (change === undefined || survey.scope !== "all") return NO_WORK;
@@ -15,8 +18,8 @@ export const etcdVersion: Phase = (survey, { options: { timeoutMs }, io }) => {
 };
 
 /**
- * Returns the planned change of etcd's minor version, if any. Only a run that can restart all members changes the minor
- * version.
+ * Returns the preparation that an upgrade or downgrade of etcd's minor version needs, if any. Undefined if this run
+ * cannot restart all members, e.g. because a machine is unreachable.
  */
 export const releaseChangeOf = ({ scope, clusterState }: Survey): ReleaseChange | undefined =>
   scope === "all" && !hasUnreachable(clusterState) ? planReleaseChange(clusterState) : undefined;

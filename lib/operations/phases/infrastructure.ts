@@ -1,8 +1,9 @@
 import type { Phase } from "./phase";
 
 /**
- * Prepares the machines for the member steps, without restarting a member. The target does the work: see `prepare` in
- * `targets/local/deployment.ts` and `targets/ssh/deployment.ts`, and `targets/aws/change.ts`.
+ * Phase of `up` and `roll` that prepares the machines without restarting a member: it applies Terraform's plan on AWS,
+ * and uploads etcd and certificates over SSH. See `prepare` in `targets/local/deployment.ts` and
+ * `targets/ssh/deployment.ts`, and `targets/aws/change.ts`.
  */
 export const infrastructure: Phase = ({ preparation: { infrastructure: work } }) => ({
   ...work,

@@ -7,8 +7,8 @@ import { NO_WORK } from "../../targets/target";
 import type { Phase, RunState } from "./phase";
 
 /**
- * Removes the members whose machines the next phase destroys, so that they no longer count for the quorum. The plan
- * lists them among the steps.
+ * Phase of `up` and `roll` that removes members from etcd before Terraform destroys their instances, so that they no
+ * longer count toward the quorum.
  */
 export const leavingMembers: Phase = ({ scope, machines, leaving, users }, { options, io }) => {
   if (scope === "infrastructure" || leaving.length === 0) return NO_WORK;

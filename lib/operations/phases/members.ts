@@ -5,7 +5,10 @@ import { TRAITS } from "../../cluster/traits";
 import { NO_WORK } from "../../targets/target";
 import type { Phase, RunState } from "./phase";
 
-/** Carries out the steps that start, add, restart and remove members, and updates the members' etcd users. */
+/**
+ * Phase of `up` and `roll` that starts, adds, restarts and removes members as planned. It also updates the etcd users
+ * with which the members themselves authenticate.
+ */
 export const members: Phase = (survey, { cluster, options, io, backUp }) => {
   const { scope, machines, users, steps } = survey;
   const { asks, startsWithoutAsking } = TRAITS[cluster.target];

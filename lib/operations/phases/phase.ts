@@ -12,20 +12,24 @@ import type { Deployment, Preparation, Survey, SurveyRequest, Work } from "../..
 import type { OnChange } from "../track-changes";
 
 /**
- * One phase of `up` or `roll`: takes the observed cluster, and returns its planned work. Nothing changes until the
- * work's `run` is called.
+ * One phase of `up` or `roll`, such as taking a backup. It receives the cluster's observed state, and returns a
+ * description of its changes with a `run` function. Nothing changes until `run` is called.
  */
 export type Phase = (survey: CheckedSurvey, context: ChangeContext) => PhaseWork | Promise<PhaseWork>;
 
 export interface PhaseWork extends Work<RunState> {
   /**
-   * Whether the user must confirm this work.
-   * @default - if it has a summary or resources, and the target has the trait `asks`
+   * Whether the user must confirm this phase's changes before they are applied.
+   *
+   * @default - true if `summary` or `resources` is not empty, unless the cluster is local
    */
   readonly needsConsent?: boolean;
 }
 
-/** The observed cluster, with the planned member steps, which have passed the safety checks in `changes/guards.ts`. */
+/**
+ * The input of each phase of `up` or `roll`: the cluster's observed state, and the planned member changes (`steps`).
+ * These have passed the safety checks in `changes/guards.ts`.
+ */
 export type CheckedSurvey = Survey & { readonly steps: readonly Step[]; readonly preparation: Preparation };
 
 export interface ChangeContext {
@@ -34,23 +38,25 @@ export interface ChangeContext {
   readonly options: ChangeOptions;
   readonly io: Io;
   readonly onChange: OnChange;
-  /** Takes a checked backup of the running members. */
+  /** Takes a backup of the running cluster, and checks its integrity. */
   readonly backUp: (kind: BackupKind, etcd: EtcdApi, clusterState: ClusterState) => Promise<Backup>;
 }
 
 export interface ChangeOptions
   extends DefinitionOptions, TimeLimit, Omit<SurveyRequest, "plannedCertificates"> {
-  /** Whether a restart may cost the quorum. */
+  /** Whether members may be restarted even if the cluster loses its quorum meanwhile. */
   readonly allowDowntime: boolean;
 }
 
-/** What a phase passes on to the later ones. */
+/** Mutable state that the phases of one `up` or `roll` share while they run. */
 export interface RunState {
   /** Whether the plan has changes, in any phase. */
   readonly hasChanges: boolean;
-  /** The latest observed state of the cluster. It starts as the survey's, and is updated after the steps. */
+  /**
+   * The latest observed state of the cluster: from planning at first, then refreshed after members have been changed.
+   */
   clusterState: ClusterState;
-  /** Whether the backup before an upgrade is waiting for a quorum. */
+  /** Set if the pre-upgrade backup was postponed until the cluster has a quorum again. */
   isBackupDue?: true;
   readonly outcome: Outcome;
 }
@@ -58,12 +64,15 @@ export interface RunState {
 export interface Outcome {
   /** The backup that was taken before the changes, if any. */
   backup?: Backup | undefined;
-  /** The cluster's outputs after the run; undefined after a dry run, or if a deploy has to follow. */
+  /**
+   * The cluster's outputs, such as its endpoints, after the run. Undefined after a dry run, or if the run has only
+   * removed members ahead of a Terraform deploy.
+   */
   outputs?: ClusterOutputs | undefined;
   /** Whether the run has started or changed members of an existing cluster. */
   hasChangedMembers?: boolean | undefined;
   /** Size of the largest database, if the run has started or changed members. */
   databaseBytes?: number | undefined;
-  /** Whether `auth` could not be applied, because no quorum was reachable. */
+  /** Whether the definition's `auth` setting is still to be applied, because no quorum was reachable. */
   isAuthPending?: boolean | undefined;
 }

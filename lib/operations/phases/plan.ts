@@ -10,9 +10,9 @@ import type { ChangeOptions, CheckedSurvey, PhaseWork } from "./phase";
 /** What a run has changed, or in a dry run would change. */
 export interface Changes {
   readonly steps: readonly Step[];
-  /** Lines of the plan for changes other than member steps, such as "take a backup". */
+  /** Descriptions of the changes that are neither to a member nor to a Terraform resource, such as "take a backup". */
   readonly work: readonly string[];
-  /** The certificates that are created or renewed. */
+  /** Paths of the certificates that are created or renewed, and of the keys whose file mode is fixed. */
   readonly certificates: readonly string[];
   /** What Terraform changes. */
   readonly resources: readonly PlannedChange[];
@@ -40,7 +40,9 @@ export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: Ch
   if (isEmpty(changes) && !hasOtherOutput) io.onLine("no changes");
 }
 
-/** Whether the cluster and its machines stay as they are. */
+/**
+ * Whether a plan has no changes to the cluster or its machines. Changes to the local certificate files do not count.
+ */
 export const isEmpty = ({ steps, work, resources }: Changes): boolean =>
   steps.length + work.length + resources.length === 0;
 

@@ -7,7 +7,7 @@ import { quoteForShell } from "../../common/messages";
 import type { DefinitionOptions } from "../../project/definition-file";
 import type { Deployment, Survey } from "../../targets/target";
 
-/** Runs `work`. If it fails because the cluster has lost its data, adds advice on how to restore it to the error. */
+/** Runs `work`. If it throws because the cluster has lost its data, rethrows with instructions for a restore. */
 export async function withRestoreAdvice<T>(
   deployment: Deployment,
   survey: Survey,

@@ -7,10 +7,11 @@ import type { ChangeOptions, CheckedSurvey } from "./phase";
 import { withRestoreAdvice } from "./restore-advice";
 
 /**
- * Observes the cluster, compares it with the definition, and refuses what would harm it. Changes nothing.
+ * Observes the cluster, and returns its state with the member changes needed to match the definition. Throws if these
+ * changes are unsafe. Changes nothing.
  *
  * @param certificates the certificates that this run has issued, or in a dry run would issue
- * @param known the findings, if this run has already compared the data
+ * @param known the result of an earlier check of the members' data for corruption, so that it is not repeated
  */
 export async function surveyCluster(
   deployment: Deployment,

@@ -16,7 +16,10 @@ interface AwsAccessOptions extends Pick<OpenOptions, "user"> {
   readonly readOutputs: () => Promise<ClusterOutputs | undefined>;
 }
 
-/** Connects to members on AWS while their instances change: directly if possible, or through Session Manager. */
+/**
+ * Manages the connection to the members on AWS: direct if possible, or else through Session Manager tunnels. It can
+ * reconnect after Terraform has replaced instances.
+ */
 export class AwsAccess {
   /** Whether the machine of any member has responded. */
   isReachable = false;
@@ -60,13 +63,16 @@ export class AwsAccess {
     if (this.tunnels !== undefined) await this.probe();
   }
 
-  /** Connects to the instances that Terraform has just created. */
+  /** Rereads Terraform's outputs and connects again, to reach instances that Terraform has just created. */
   async reconnect(): Promise<void> {
     this.outputs = (await this.options.readOutputs()) ?? this.outputs;
     await this.connect();
   }
 
-  /** The server certificates of the members that respond. Tunnels do not lead to the peer port. */
+  /**
+   * Returns the server certificate that each reachable member presents on its client port. Peer certificates are not
+   * read, because Session Manager tunnels only forward the client port.
+   */
   async servedCertificates(): Promise<DeployedCertificate[]> {
     if (!this.isReachable || this.tls === undefined) return [];
 

@@ -11,8 +11,10 @@ const TERRAFORM_VERSIONS = ">= 1.5.0";
 const TERRAFORM_VERSIONS_FOR_S3_STATE = ">= 1.10.0";
 
 /**
- * Number of attempts for each request, which take up to two minutes. If an availability zone has no capacity for an
- * instance, the default of 25 takes 50 minutes, because the provider ignores its timeouts for this error.
+ * The AWS provider's `max_retries`, lowered so that a request fails within about two minutes. If an availability zone
+ * has no capacity for an instance, the default of 25 takes 50 minutes, because the provider ignores its timeouts for
+ * this error.
+ *
  * @see https://github.com/hashicorp/terraform-provider-aws/issues/43193
  */
 const MAX_RETRIES = 8;

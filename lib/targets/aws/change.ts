@@ -16,9 +16,9 @@ import { infrastructureChanges, type PlannedMembers } from "./planned-members";
 /**
  * How a run changes a deployed cluster:
  * - `up`: applies Terraform's plan, then changes the members
- * - `deploy`: `up` if the members are not reachable; like `cdktf deploy`, it only applies the plan
- * - `roll`: changes the members after a deploy
- * - `removal`: `roll` before a deploy with fewer members; it removes them, and stops their instances
+ * - `deploy`: only applies the plan, like `cdktf deploy`; the `up` command does this if the members are unreachable
+ * - `roll`: changes the members, e.g. replaces outdated instances, but leaves other infrastructure alone
+ * - `removal`: only removes members and stops their instances; the `roll` command does this if the definition drops any
  */
 export type ChangeKind = "up" | "deploy" | "roll" | "removal";
 
@@ -41,9 +41,10 @@ export function accessAdvice({ outputs }: AwsAccess): string {
 }
 
 /**
- * Returns the work that runs before and after the members' steps, such as applying Terraform's plan.
+ * Plans the actions that accompany the member changes in `steps` on AWS, such as applying Terraform's plan. Returns
+ * these actions without running them.
  *
- * @throws {UsageError} if `roll` would have to change the infrastructure
+ * @throws {UsageError} if the command is `roll`, and Terraform's plan changes the infrastructure
  */
 export function prepareChange(
   change: AwsChange,
@@ -79,8 +80,9 @@ export function prepareChange(
 }
 
 /**
- * Returns the work that stops the instances of removed members. If one of them was waiting to join, and has added
- * itself in the meantime, the steps after the stop remove it from etcd.
+ * Plans the actions for a `roll` that only removes members: stop their instances, then tell the user to deploy.
+ *
+ * @param hasOtherSteps whether changes to the remaining members need a second `roll` after that deploy
  */
 function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation {
   const { leaving } = change.planned;
@@ -91,6 +93,7 @@ function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation 
   const next = `removed ${names}; to delete the instances and data volumes, deploy now${rest}`;
 
   return {
+    // A removed member that was waiting to join may add itself before it stops. Later steps remove it from etcd.
     infrastructure: { ...NO_WORK, summary, run: () => stopRemoved(change) },
     cleanUp: { ...NO_WORK, run: () => change.onLine(next) },
     describe: describeStep,
@@ -130,7 +133,10 @@ function refuseInfrastructure({ resources }: Plan): void {
 const replacedBy = ({ kind, machines }: AwsChange): string[] =>
   kind === "up" || kind === "roll" ? machines.outdated.map(({ name }) => name) : [];
 
-/** Refuses a change that a dry run can show, but that cannot be carried out safely now. */
+/**
+ * Throws if a change on AWS cannot be applied safely: a removal while the members are unreachable, or an instance
+ * replacement that termination protection blocks, or that causes an outage without `allowDowntime`.
+ */
 export function checkFeasible(change: AwsChange, allowDowntime: boolean): void {
   const { wanted, staying, leaving } = change.planned;
   if (!change.access.isReachable && leaving.some(({ guard }) => guard !== undefined)) {

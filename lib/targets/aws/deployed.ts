@@ -19,20 +19,21 @@ export const deployed: DeployedTarget = {
   backupFolder: undefined,
 };
 
-/** Problems that a firewall or a VPN can also cause, if it rejects, ignores or closes connections. */
+/** Errors that do not prove that etcd answered: a firewall or VPN that blocks connections causes them too. */
 const BLOCKED: ProblemKind[] = ["refused", "timed-out", "disconnected", "unknown"];
-/** Problems that a firewall or a VPN can also cause, if it answers in place of etcd, e.g. to inspect TLS. */
+/** Errors that do not prove that etcd answered: a firewall or VPN that intercepts TLS causes them too. */
 const INSPECTED: ProblemKind[] = ["tls", "speaks-tls", "speaks-plain-text", "server-certificate-unknown-ca"];
 
-/** Whether etcd itself has answered, even if with an error. */
+/** Whether a status request got an answer, even an error, that came from etcd and not from a firewall or VPN. */
 export const isFromEtcd = ({ problem }: EndpointStatus): boolean =>
   problem === undefined || !(isOutOfReach(problem.kind) || [...BLOCKED, ...INSPECTED].includes(problem.kind));
 
 /**
- * With Session Manager, opens a tunnel to each member, unless etcd itself answers directly. The caller must close them.
+ * Opens an AWS Session Manager tunnel to each member, if `aws.sessionManager` is on and no member answers directly, or
+ * if `isForced` is set. The caller must close the tunnels.
  *
  * @param isOptional print why no tunnel can be opened, instead of throwing an error
- * @returns undefined for the direct route
+ * @returns the tunnels; undefined if the caller should connect directly
  * @throws {ExternalError} if no tunnel can be opened, e.g. without the AWS CLI
  */
 export async function route(

@@ -32,7 +32,7 @@ import { initStack, stateOf } from "./run-terraform";
 import type { AwsSession } from "./session";
 import { readOutputs, surveyStack } from "./survey";
 
-/** The cluster of a definition on AWS. Its stack is only synthesized when Terraform has to plan. */
+/** Inspects, changes, restores and destroys a cluster on AWS. Synthesizes its stack only if a plan is needed. */
 export class AwsDeployment implements Deployment {
   readonly unreachable = [];
   readonly savedMembers = undefined;
@@ -43,14 +43,14 @@ export class AwsDeployment implements Deployment {
     private readonly session: AwsSession,
     private readonly io: Io,
     /**
-     * Resources that a failed deploy or destroy has left in the state, if any; undefined if the cluster is deployed.
+     * Resources that a failed deploy or destroy has left in Terraform's state; undefined if the cluster is deployed.
      */
     private readonly remains: Remains | undefined,
   ) {}
 
   /**
-   * Returns the backup store in the cluster's bucket, even if the cluster is not deployed. The bucket can also have
-   * backups after a failed destroy, or if a first deploy has started only some members.
+   * Returns the backup store in the cluster's S3 bucket. This works even after a failed destroy or an incomplete first
+   * deploy, because both can leave a bucket with backups.
    *
    * @throws {ExternalError} if there is no bucket
    */
@@ -161,14 +161,14 @@ export class AwsDeployment implements Deployment {
     return new BucketStore(new BucketClient(bucket, this.io.signal));
   }
 
-  /** Downloads etcd before anything is changed, if the plan uploads it to the cluster's bucket. */
+  /** Downloads the etcd tarball to this computer, if Terraform's plan is going to upload it to the S3 bucket. */
   private async fetchUploads(changes: readonly PlannedChange[]): Promise<void> {
     const key = tarballKey(this.cluster);
     const isUploaded = changes.some(({ action, address }) => action !== "delete" && address.includes(key));
     if (isUploaded) await fetchTarball(tarballRequest(this.cluster), this.io);
   }
 
-  /** Creates the instances and volumes that no longer exist. */
+  /** Recreates missing EC2 instances and volumes with Terraform for a restore, and returns the cluster's outputs. */
   private async recreateLost(): Promise<ClusterOutputs> {
     const { outputs, io } = this.session;
     const [defined, deployed] = [this.cluster, outputs].map(({ members }) =>
@@ -214,9 +214,10 @@ export class AwsDeployment implements Deployment {
   }
 
   /**
-   * Refuses the teardown if the bucket is still protected, or has backups that the user has not agreed to delete.
+   * Refuses to destroy the cluster if its S3 bucket is in use and lacks `force_destroy`, or has backups that the user
+   * has not agreed to delete.
    *
-   * @param plan the destroy plan. Unlike the outputs, it names the bucket even after a failed deploy.
+   * @param plan Terraform's destroy plan, which has the bucket's name even if a failed deploy has left no outputs
    */
   private async checkBackups(plan: PlanJson, deleteBackups: boolean): Promise<void> {
     const { bucket, force_destroy: isUnprotected } =

@@ -7,7 +7,7 @@ import type { Progress } from "../../common/print";
 import { lockedBy, runName } from "../lock";
 import { BucketClient, CHECK_NETWORK, isTransient, type BucketAddress } from "./backups/bucket-client";
 
-/** How long the lock of a killed run blocks the next one. */
+/** How long the cluster's lock must go without renewal before a waiting command may take it over. */
 const TTL_MS = 30_000;
 const RENEW_MS = 5000;
 const POLL_MS = 1000;
@@ -16,8 +16,9 @@ const NEEDED_CREDENTIALS =
   "use AWS credentials in the environment that allow s3:ListBucket, s3:GetEncryptionConfiguration, s3:GetObject and s3:PutObject for this bucket, and kms:Decrypt and kms:GenerateDataKey for its key; a role that only Terraform's provider assumes is not used";
 
 /**
- * Lets one run at a time change a cluster. The lock is an object in the bucket, which its holder keeps rewriting. It
- * needs no quorum. Terraform's own lock is released after each member, and outlives a killed run.
+ * A lock that lets only one command at a time change a cluster. It is an S3 object that its holder keeps rewriting, so
+ * it needs no etcd quorum. Terraform's state lock is not enough: a command runs Terraform once per member, and a killed
+ * command would leave the state locked.
  */
 export class BucketLock {
   private readonly name = runName();

@@ -27,20 +27,23 @@ interface AwsMachinesOptions extends Pick<Stack, "terraform">, Pick<OpenOptions,
   readonly requested: readonly string[];
 }
 
-/** How long a new instance must be healthy before the next step. Vault's autopilot waits as long. */
+/** How long a started member must stay healthy before the rollout continues. The value is from Vault's autopilot. */
 const STABLE_MS = 10_000;
 const POLL_MS = 1000;
-/** Estimate for the first replacement: stopping, terminating, launching and booting an instance. */
+/** Estimated time to replace an EC2 instance. Progress messages use it until a replacement has been timed. */
 const TYPICAL_REPLACEMENT_MS = 180_000;
 
-/** The members of a cluster on AWS. To restart one, Terraform replaces its instance; address and data volume stay. */
+/**
+ * Observes and restarts the members of a cluster on AWS. A restart replaces the member's EC2 instance with Terraform,
+ * and keeps its IP address and data volume.
+ */
 export class AwsMachines implements Machines {
   readonly etcd: EtcdApi;
   /** Names of the corrupt members. */
   private corrupt: readonly string[] = [];
   /** Names of the members whose instances this run has replaced. */
   private readonly replaced = new Set<string>();
-  /** The members before the plan is applied. */
+  /** The members as listed in the Terraform outputs before this command changed anything. */
   private readonly deployed: ClusterOutputs["members"];
   private listed: readonly ListedMember[];
   private rows: readonly EndpointStatus[] = [];
@@ -126,14 +129,17 @@ export class AwsMachines implements Machines {
     };
   }
 
-  /** Marks the corrupt members for replacement. A new instance moves the data of a removed member aside. */
+  /**
+   * Remembers which members have corrupt data, so that their instances are replaced. The new instance of a member that
+   * was removed from etcd moves the old data aside when it boots.
+   */
   noteCorruption(clusterState: ClusterState): void {
     this.corrupt = clusterState.listed.flatMap((member) =>
       isCorrupt(member, clusterState) ? member.name : [],
     );
   }
 
-  /** The members that still need a new instance. */
+  /** The members whose instances must still be replaced: for new settings, on request, or if corrupt or stopped. */
   get outdated(): readonly PlannedMember[] {
     return this.planned.wanted.filter(
       ({ name, settings, actualSettings }) =>
@@ -230,7 +236,10 @@ export class AwsMachines implements Machines {
     return true;
   }
 
-  /** Whether the member's instance can be stopped without endangering the quorum. */
+  /**
+   * Whether the member's instance may be stopped now. This protects the quorum, but is always true for the only voter.
+   * If there is no quorum, stopping a running instance requires `allowDowntime`.
+   */
   private canSpare({ member, kind }: Step, { hasQuorum, listed, actual }: ClusterState): boolean {
     const others = listed.filter(({ name, isLearner }) => name !== member && !isLearner);
     if (others.length === 0 || this.isStopped(member)) return true;
@@ -315,8 +324,8 @@ export class AwsMachines implements Machines {
   }
 
   /**
-   * Whether the member answered the last status request. A learner's refusal counts as an answer, because a learner
-   * rejects logins, and with them requests for its status.
+   * Whether the member answered the last status request. The error with which a learner rejects the request counts as
+   * an answer, because learners do not accept logins.
    */
   private responds(name: string): boolean {
     const row = this.rowOf(name);

@@ -7,7 +7,7 @@ import { joinAnd } from "../../common/messages";
 import { CLUSTER_TAG, MEMBER_TAG } from "../../constructs/tags";
 import type { PlanJson, PlannedChange, ResourceValues } from "../../terraform/json-output";
 
-/** A member's instance before the plan is applied. */
+/** A member's existing EC2 instance, as a Terraform plan describes it. */
 export interface DeployedInstance {
   readonly member: string;
   readonly isStopped: boolean;
@@ -15,34 +15,38 @@ export interface DeployedInstance {
   readonly isProtected: boolean;
 }
 
-/** A member that is no longer defined. */
+/** A deployed member that the user has removed from the definition. */
 export interface LeavingMember {
   readonly name: string;
   /**
-   * Terraform address of the attachment of its data volume, or of its network interface if it has no instance. `roll`
-   * deletes this resource after the member has left the cluster, which allows a deploy to delete the rest.
+   * Terraform address of the resource whose existence stops `cdktf deploy` from deleting this member. `roll` deletes
+   * the resource after it has removed the member from etcd. The resource is the member's volume attachment, or its
+   * network interface if the member has no instance.
    */
   readonly guard: string | undefined;
 }
 
 export interface PlannedMember extends WantedMember {
-  /** The settings of its instance after the plan. */
+  /**
+   * The settings that the member's instance will have once Terraform's plan is applied. They can differ from the
+   * definition, because an existing instance keeps its settings until it is replaced.
+   */
   readonly actualSettings: WantedMember["settings"];
-  /** Terraform address of its instance. */
+  /** Terraform address of the member's `aws_instance` resource. */
   readonly resource: string;
 }
 
 export interface PlannedMembers {
   readonly wanted: readonly PlannedMember[];
   readonly learners: readonly string[];
-  /** The instances of wanted members that the plan keeps. */
+  /** The existing EC2 instances that Terraform's plan keeps, and whose members are still in the definition. */
   readonly staying: readonly DeployedInstance[];
   readonly leaving: readonly LeavingMember[];
   /** How many members have an instance before the plan. */
   readonly instanceCount: number;
 }
 
-/** The cluster's output in a plan, which omits the values that are not known yet. */
+/** The value that a plan predicts for the cluster's Terraform output. Fields only known after apply are missing. */
 export interface PlannedOutput {
   readonly name: string;
   readonly learners: readonly string[];
@@ -59,7 +63,7 @@ type Changes = NonNullable<PlanJson["resource_changes"]>;
 const memberOf = (values: ResourceValues | null): string | undefined => values?.tags?.[MEMBER_TAG];
 
 /**
- * Reads from a Terraform plan which members are wanted, which keep their instances, and which leave.
+ * Reads from a Terraform plan which members the cluster should have, which keep their instances, and which are removed.
  *
  * @throws {UsageError} if the plan deletes data of a member that stays
  */
@@ -112,7 +116,10 @@ function refuseDataLoss(ofCluster: Changes, isWanted: (name: string) => boolean)
   }
 }
 
-/** Finds the resource for {@link LeavingMember.guard}. Attachments have no tags, so they are found by instance ID. */
+/**
+ * Finds a member's volume attachment in a Terraform plan, or its network interface if it has no instance: see
+ * {@link LeavingMember.guard}. Attachments have no tags, so they are found by instance ID.
+ */
 function guardOf(name: string, ofCluster: Changes, all: Changes): Changes[number] | undefined {
   const ofMember = ofCluster.filter(({ change }) => memberOf(change.before) === name);
   const id = ofMember.find(({ type }) => type === "aws_instance")?.change.before?.id;
@@ -123,8 +130,8 @@ function guardOf(name: string, ofCluster: Changes, all: Changes): Changes[number
 }
 
 /**
- * Refuses a plan that exchanges too many members for new ones at once. Members leave before the new ones exist, so the
- * data would have fewer copies than either definition asks for.
+ * Throws if a plan swaps too many members for new ones at once. The old members are removed before the new ones are
+ * created, so too few members would hold the data in between.
  */
 export function refuseExchange({ wanted, staying, leaving, instanceCount }: PlannedMembers): void {
   if (leaving.length > 0 && staying.length < quorum(Math.min(instanceCount, wanted.length))) {
@@ -135,7 +142,10 @@ export function refuseExchange({ wanted, staying, leaving, instanceCount }: Plan
   }
 }
 
-/** The changes of a plan that do more than finish an interrupted replacement, or clean up after an upgrade. */
+/**
+ * Returns the planned Terraform changes that count as infrastructure changes, which `roll` must not apply. These do not
+ * count: new or replaced instances and volume attachments, updated alarms, and deleted etcd tarballs.
+ */
 export function infrastructureChanges(changes: readonly PlannedChange[]): PlannedChange[] {
   return changes.filter(({ type, action, address }) => {
     if (action === "delete") return !address.includes("tarball_object");
@@ -146,11 +156,11 @@ export function infrastructureChanges(changes: readonly PlannedChange[]): Planne
 }
 
 /**
- * Checks that the plan that replaces one instance affects no other member. Resources of the user's own stack may depend
- * on the instance, e.g. an alarm, and change with it.
+ * Throws if the Terraform plan for replacing one instance also changes other members, or essential resources such as
+ * volumes. Resources that merely depend on the instance, such as an alarm, may change.
  *
  * @param resource Terraform address of the instance to replace
- * @throws {UsageError} if the plan affects other members, too
+ * @throws {UsageError} with the addresses of the unexpected changes
  */
 export function refuseOtherChanges(changes: readonly PlannedChange[], resource: string): void {
   const others = [
@@ -166,9 +176,8 @@ export function refuseOtherChanges(changes: readonly PlannedChange[], resource: 
 }
 
 /**
- * Refuses a plan that changes resources outside the cluster. The synthesized stack may be out of date, so only the
- * user's own deploy may change them. The post-deploy check of a different cluster is exempt: it keeps failing that
- * deploy until its cluster is repaired.
+ * Throws if a Terraform plan changes resources in the user's stack that are not part of the cluster. Only the user's
+ * own `cdktf deploy` may change those, because the synthesized stack may be out of date.
  *
  * @param ownResources addresses of the cluster's resources; undefined if the stack has no others
  * @throws {UsageError} if the plan changes other resources
@@ -178,6 +187,7 @@ export function refuseOutsideChanges(plan: PlanJson, ownResources: readonly stri
     .filter(({ change }) => change.actions.some((action) => !["no-op", "read"].includes(action)))
     .map(({ address }) => address)
     .filter((address) => ownResources?.includes(address.replace(/\[.*/, "")) === false)
+    // A different cluster's post-deploy check is exempt: it fails the user's deploy until that cluster is repaired.
     .filter((address) => !/^terraform_data\..*verify_endpoints/.test(address));
   if (others.length === 0) return;
   throw new UsageError(

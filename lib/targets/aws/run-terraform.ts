@@ -24,7 +24,7 @@ export interface Stack {
   readonly terraform: Terraform;
   /** Name of the cluster's Terraform output. */
   readonly output: string;
-  /** Addresses of the cluster's resources. @default - the stack has no others */
+  /** Terraform addresses of the resources that belong to the cluster. @default - all resources in the stack */
   readonly ownResources?: readonly string[];
 }
 
@@ -67,8 +67,8 @@ async function refuseUnmovedState(
 }
 
 /**
- * Returns the cluster's output in the user's own stack; undefined if it is not deployed. Throws if the construct was
- * renamed or moved, because the names of the output and of all resources depend on its path.
+ * Picks the cluster's output from the Terraform outputs of a user-written stack; undefined if the cluster is not
+ * deployed. Throws if its construct was renamed or moved, because a deploy would then destroy the cluster.
  */
 function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
   const expected = outputs[stack!.output]?.value;
@@ -83,7 +83,8 @@ function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
 }
 
 /**
- * Synthesizes the cluster's stack, unless the user's app has, and initializes Terraform for it.
+ * Synthesizes the cluster's stack, and runs `terraform init`. A stack from the user's own CDKTF app is already
+ * synthesized, and is only initialized.
  *
  * @param plannedFiles in a dry run, the certificates that a real run would have issued
  * @returns the stack, and the warnings of the synthesis
@@ -141,9 +142,9 @@ function removeRunFolder(folder: string, onLine: (line: string) => void): void {
 }
 
 /**
- * Initializes Terraform for a stack that the user's own app has synthesized.
+ * Runs `terraform init` for a stack that the user's own CDKTF app has synthesized, and returns the Terraform runner.
  *
- * @throws {UsageError} if the stack was synthesized with missing or invalid certificates that are valid by now
+ * @throws {UsageError} if the stack is outdated, because certificates were created or fixed after its synthesis
  */
 async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSession): Promise<Terraform> {
   const { verbose = false } = options;
@@ -167,11 +168,10 @@ async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSess
 }
 
 /**
- * Checks that Terraform's lock file lists only the AWS provider. Terraform also installs the providers of resources
- * that are only in the state, and starts them for the plan. So everyone who can change the state could run programs
- * here.
+ * Checks that Terraform's dependency lock file lists only the AWS provider. Terraform installs and runs every provider
+ * that the state names, so an attacker who can edit the state could otherwise run code on this computer.
  *
- * @throws {ExternalError} if the stack does not need one of the providers
+ * @throws {ExternalError} if the file lists any other provider
  */
 function checkProviders(lockFile: string, state: string): void {
   const others = [...lockFile.matchAll(/^provider "(.+)"/gm)]
@@ -184,7 +184,10 @@ function checkProviders(lockFile: string, state: string): void {
   );
 }
 
-/** Returns the variable that selects the plugin cache of `cdktf`. Without it, every run would download providers. */
+/**
+ * Returns an environment that points Terraform to the plugin cache of `cdktf`, so that providers are downloaded only
+ * once. It is empty if the user has configured or disabled the cache, or if the folder cannot be created.
+ */
 function pluginCache(): NodeJS.ProcessEnv {
   const { TF_PLUGIN_CACHE_DIR, CDKTF_DISABLE_PLUGIN_CACHE_ENV } = process.env;
   if (TF_PLUGIN_CACHE_DIR !== undefined || CDKTF_DISABLE_PLUGIN_CACHE_ENV !== undefined) return {};

@@ -8,9 +8,9 @@ import type { OpenOptions } from "../target";
 import { BucketClient, type BucketAddress } from "./backups/bucket-client";
 import { BucketLock } from "./lock";
 
-/** Owns what a command on AWS must release at its end: the cluster's lock, Terraform's folders, and tunnels. */
+/** Holds what a command on AWS must release when it ends: the cluster's lock, temporary folders, and tunnels. */
 export class AwsSession {
-  /** The cluster's Terraform output at the time of opening, not validated; undefined if it is not deployed. */
+  /** The cluster's raw Terraform output from the start of the session; undefined if the cluster is not deployed. */
   output: unknown;
   private bucket: BucketAddress | undefined;
   private lock: BucketLock | undefined;
@@ -33,8 +33,8 @@ export class AwsSession {
   }
 
   /**
-   * Stores the cluster's output, and takes the lock in `change` mode. Before the first deploy, there is no bucket for
-   * the lock.
+   * Starts the session: remembers the cluster's Terraform output and, in `change` mode, takes the cluster's lock in S3.
+   * Takes no lock with `--no-lock`, or before the first deploy has created the bucket.
    */
   async open(mode: "read" | "change", output: unknown): Promise<void> {
     this.output = output;
@@ -44,7 +44,7 @@ export class AwsSession {
     }
   }
 
-  /** Registers work for the end of the session. */
+  /** Registers a clean-up function that runs when the session ends. */
   readonly defer = (cleanUp: () => void | Promise<void>): void => void this.cleanUps.push(cleanUp);
 
   readonly checkLock = async (): Promise<void> => this.lock?.check();
@@ -55,7 +55,7 @@ export class AwsSession {
   }
 
   /**
-   * The validated form of {@link output}.
+   * The cluster's Terraform output ({@link output}), parsed and validated.
    *
    * @throws {ExternalError} if `output` is missing or invalid
    */

@@ -32,7 +32,7 @@ export async function readOutputs(stack: Stack): Promise<ClusterOutputs | undefi
 }
 
 /**
- * Runs Terraform's plan and observes the members, to find out what this run has to change.
+ * Runs `terraform plan` and queries the members. Returns the cluster's state, from which the changes are planned.
  *
  * @throws {UsageError} if the change would harm the cluster, or `pki/` is out of date
  * @throws {ExternalError} if the plan fails, or `roll` cannot reach the members
@@ -102,7 +102,7 @@ export async function surveyStack(
 }
 
 /**
- * Chooses the kind of change, from the command and from whether members are reachable or leaving.
+ * Decides whether a command on AWS applies Terraform's plan, changes members, or both: see {@link ChangeKind}.
  *
  * @throws {ExternalError} if `roll` cannot reach the members
  */
@@ -118,8 +118,8 @@ function kindOf(command: "up" | "roll", access: AwsAccess, { leaving }: PlannedM
 }
 
 /**
- * Returns the survey for a first deploy, which only applies the plan. The members form a cluster by themselves when
- * Terraform has created their instances.
+ * Returns the inspection result for a cluster that is not deployed yet: it has no members, and the only action is to
+ * apply Terraform's plan. The new instances then form the cluster by themselves.
  */
 function surveyFirstDeploy(stack: Stack, { hasChanges, resources, summary }: Plan): Survey {
   const run = () => (hasChanges ? stack.terraform.apply() : undefined);

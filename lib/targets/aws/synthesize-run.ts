@@ -9,7 +9,7 @@ import { PLANNED_FILES } from "../../constructs/resources/bucket-objects";
 import { AwsStack } from "./aws-stack";
 
 interface SynthesizedStack {
-  /** This run's own folder, with the synthesized configuration. */
+  /** Temporary folder with the synthesized Terraform configuration, which only the current command uses. */
   readonly folder: string;
   /** Folder to which `cdktf` synthesizes this stack. */
   readonly sharedFolder: string;
@@ -17,10 +17,10 @@ interface SynthesizedStack {
 }
 
 /**
- * Synthesizes the stack to a separate folder, so that other deploys and `cdktf synth` do not change it while Terraform
- * runs. The folder has the same depth as the one of `cdktf`, because the state contains relative paths.
+ * Synthesizes the cluster's stack to a new folder, so that other deploys and `cdktf synth` cannot change it while
+ * Terraform runs. The folder is nested as deep as `cdktf.out/stacks/NAME`, so relative paths in the state stay valid.
  *
- * @param plannedFiles see {@link PLANNED_FILES}
+ * @param plannedFiles in a dry run, the certificates that a real run would have issued: see {@link PLANNED_FILES}
  */
 export async function synthesizeRun(
   cluster: AwsCluster,

@@ -8,7 +8,8 @@ import { lockedBy } from "../lock";
 export const LOCK_FILE = "lock";
 
 /**
- * Prevents two commands from changing the same local cluster. If a command was killed, its lock is ignored.
+ * Runs `work` while holding a local cluster's lock file, so that no two commands change the cluster at once. A lock
+ * that a killed command has left behind is ignored.
  *
  * @throws ExternalError if another process holds the lock
  */

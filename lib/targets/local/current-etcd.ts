@@ -6,15 +6,15 @@ import { readLocalRecord } from "../../project/local-record";
 import { dataReleaseOf, hasData, memberFolder, type MemberFolder } from "./process/member-folder";
 import { readRecord, readRecords } from "./process/record";
 
-/** The etcd that the members of an existing cluster run, or ran last. */
+/** The etcd binary and release that the members of an existing local cluster run, or ran last. */
 export interface CurrentEtcd {
   /** The oldest release of the running members, or of all members if none is running. */
   readonly release: string;
-  /** Path of the binary, which may no longer exist. */
+  /** Path of the etcd binary that the members run, or ran last. The file may no longer exist. */
   readonly etcd: string;
   /** Whether a member is running the binary {@link etcd}, and the file has not changed since that member started. */
   readonly isUnchanged: boolean;
-  /** Oldest release that last used a member's data. etcd keeps the whole cluster at its minor version. */
+  /** The oldest etcd release that any member runs, or last ran on its data. It determines the cluster version. */
   readonly dataRelease: string;
   readonly running: "all" | "some" | "none";
 }
@@ -24,7 +24,7 @@ interface LastRun extends EtcdBinary {
   readonly startedAt?: string | undefined;
 }
 
-/** Returns the etcd that the members run, or ran last; undefined if the cluster has no data. */
+/** Returns the etcd binary and release that local members run, or ran last; undefined if the cluster has no data. */
 export function currentEtcd(cluster: LocalCluster, stateDir: string): CurrentEtcd | undefined {
   // The definition may have new names for all members.
   const { members = [] } = readLocalRecord(stateDir) ?? {};

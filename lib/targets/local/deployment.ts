@@ -138,7 +138,7 @@ export class LocalDeployment implements Deployment {
     };
   }
 
-  /** Returns an installer that does nothing, because local members read their certificates directly from `pki/`. */
+  /** Returns a certificate installer that does nothing, because local members read their files from `pki/`. */
   certificates(): MemberCertificates {
     const { members } = this.options.deployed ?? this.cluster;
     return {
@@ -181,8 +181,8 @@ export class LocalDeployment implements Deployment {
 }
 
 /**
- * Checks the TLS files that the user has supplied. A wrong file would look like a new CA, for which all members restart
- * together. etcd checks the rest.
+ * Throws if the certificates, keys or CA files that the user has supplied are invalid. Without this check, a wrong CA
+ * file would be taken for a change of CA, which restarts all members at once.
  */
 function checkSuppliedTlsFiles({ tls, members }: LocalCluster): void {
   if (tls === undefined || tls.pkiFolder !== undefined) return;
@@ -193,7 +193,10 @@ function checkSuppliedTlsFiles({ tls, members }: LocalCluster): void {
   if (problem !== undefined) throw new ExternalError(problem.message, problem);
 }
 
-/** Former members that an interrupted run has not cleaned up. */
+/**
+ * Returns the names of removed members that still have a process or data, e.g. after an interrupted `up`. Returns none
+ * if the cluster has no quorum.
+ */
 function leftovers(clusterState: ClusterState): string[] {
   const { actual, listed, hasQuorum } = clusterState;
   return actual

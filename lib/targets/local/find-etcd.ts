@@ -11,13 +11,17 @@ import { stateDirOf } from "../../project/folders";
 import { currentEtcd, type CurrentEtcd } from "./current-etcd";
 
 interface FindEtcdOptions extends Pick<ResolveEtcdOptions, "offline" | "signal" | "onProgress"> {
-  /** The etcd that the members run, or ran last. @default - the cluster is new */
+  /**
+   * The etcd binary and release that the members run, or ran last.
+   *
+   * @default - none: the cluster is new, or is being restored with a different release
+   */
   readonly current?: CurrentEtcd | undefined;
 }
 
 /**
- * Finds the etcd for the members of a local cluster. Without `etcd.release` and `local.etcdPath`, an existing cluster
- * keeps its release, even if another one is installed.
+ * Finds or downloads the etcd binary for a local cluster. Unless the definition sets `etcd.release` or
+ * `local.etcdPath`, an existing cluster stays on its minor version, even if a different version is installed.
  *
  * @throws ExternalError if it is not found
  * @throws UsageError if it is not compatible with the members' data or settings
@@ -47,7 +51,7 @@ export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions):
   return found;
 }
 
-/** Finds the etcd that restored members would run, and the matching etcdutl. */
+/** Finds or downloads the etcd and etcdutl binaries for backing up and restoring a local cluster. */
 export async function findLocalTools(
   cluster: LocalCluster,
   signal: AbortSignal,
@@ -66,7 +70,7 @@ export async function findLocalTools(
 /**
  * Checks an upgrade or downgrade against the release that last used the members' data.
  *
- * @throws UsageError if the members cannot change to this release next
+ * @throws UsageError if the members cannot switch directly to `release`
  */
 function checkReleaseChange(current: CurrentEtcd | undefined, release: string): void {
   const refusal = current && releaseRefusal(current.dataRelease, release, current.running !== "none");
@@ -74,8 +78,8 @@ function checkReleaseChange(current: CurrentEtcd | undefined, release: string): 
 }
 
 /**
- * Checks that this etcd release supports all settings in the definition. If no release is pinned, the definition can
- * only be checked against the etcd that was found.
+ * Throws if the definition has settings that this etcd release does not support. Validating the definition is not
+ * enough, because an unpinned release is only known once the binary has been found.
  */
 function checkSettings(cluster: LocalCluster, release: string): void {
   const unknown = SETTING_KEYS.filter(

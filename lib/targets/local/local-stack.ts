@@ -14,8 +14,8 @@ import { STACK_ID_VARIABLE, TRIGGER_VARIABLE } from "../../terraform/deploy-vari
 const TERRAFORM_VERSIONS = ">= 1.4.0";
 
 /**
- * The stack of a local cluster, for `cdktf deploy`. It runs the same commands as a user would, and does not need a
- * provider or the network.
+ * The Terraform stack that lets `cdktf deploy` and `cdktf destroy` manage a local cluster. Its provisioners run
+ * `cdktf-etcd up` and `down`, so it needs no provider and no network.
  */
 export class LocalStack extends EtcdStack {
   /**

@@ -10,7 +10,7 @@ const POLL_MS = 200;
 /** How much of the end of a log file is searched for its last lines. */
 const TAIL_BYTES = 1024 * 1024;
 
-/** Reads the log file of a member. A start of the member may rename it to `FILE.1`. */
+/** Streams a local member's log file. With `since`, the rotated file `FILE.1` is read first. */
 export async function* readLog(
   file: string,
   { since, lastLines, follow, signal }: LogRequest,

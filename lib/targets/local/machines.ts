@@ -47,11 +47,11 @@ import { startMember } from "./process/start";
 import { stopMember, type StopResult } from "./process/stop";
 
 interface LocalMachinesOptions extends Pick<OpenOptions, "user"> {
-  /** The etcd to run. */
+  /** The etcd binary with which members are started. */
   readonly etcd: FoundEtcd;
 }
 
-/** The members of a local cluster, which are processes on this machine. A member is identified by its name. */
+/** Observes, starts and stops the etcd processes of a local cluster. A member is identified by its name. */
 export class LocalMachines implements Machines {
   readonly etcd: EtcdApi;
   private readonly stateDir: string;
@@ -73,7 +73,7 @@ export class LocalMachines implements Machines {
     return clusterState;
   }
 
-  /** Returns the cluster state like {@link observe}, but does not save the member list. */
+  /** Reads the cluster's current state. Unlike {@link observe}, it does not save the member list to disk. */
   async look(): Promise<ClusterState> {
     const { cluster, stateDir } = this;
     const running = runningMembers(stateDir);
@@ -141,7 +141,7 @@ export class LocalMachines implements Machines {
   /**
    * Reads the state of a member from its folder and its process.
    *
-   * @param readsLog whether to search etcd's log for `wasReady`, which only matters without a saved member list
+   * @param readsLog whether to search etcd's log to find out if the member has ever served clients (`wasReady`)
    */
   private actualMember(name: string, readsLog: boolean): ActualMember {
     const folder = memberFolder(this.stateDir, name);
@@ -163,6 +163,7 @@ export class LocalMachines implements Machines {
       dataDir: relative("", folder.dataDir),
       dataId: walHeaderOf(folder),
       databaseBytes: statSync(databaseIn(folder.dataDir), { throwIfNoEntry: false })?.size,
+      // This only matters if no saved member list shows that the cluster has formed.
       wasReady: readsLog && wasReady(folder),
       initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
     };
@@ -229,7 +230,10 @@ export class LocalMachines implements Machines {
     this.io.onLine(`${memberName}: moved its data to ${path}`);
   }
 
-  /** Saves the member list, which stopped members cannot report, and the endpoints for the other commands. */
+  /**
+   * Saves etcd's member list to disk, so that it is known while the members are stopped. Also saves the endpoints,
+   * which commands such as `status` read.
+   */
   save(members: readonly ListedMember[], changes: Pick<LocalRecord, "trigger"> = {}): void {
     const { cluster, stateDir } = this;
     const last = readLocalRecord(stateDir);
@@ -267,11 +271,11 @@ export async function stopMembers(
   await stopLeaderLast(names, running.get(leader ?? ""), (some) => allDone(some.map(stop)));
 }
 
-/** Returns the project folder for which an env file was written. The project may have been moved since then. */
+/** Derives the project folder from a member's `ETCD_DATA_DIR`. If the project was moved, this is the old path. */
 const projectFolderIn = (variables: ReadonlyMap<string, string>): string =>
   (variables.get("ETCD_DATA_DIR") ?? "").split("/.cdktf-etcd/")[0]!;
 
-/** Returns the settings whose change requires a restart, named as in the definition. */
+/** Extracts from a member's `ETCD_*` variables and release the settings whose change requires a restart. */
 function settingsOf(
   variables: ReadonlyMap<string, string>,
   release: string | undefined,

@@ -23,7 +23,7 @@ import { databaseIn, hasWal, walFilesOf, memberFolder, writeDataRelease } from "
 import { checkPorts } from "./process/ports";
 import { readRecords } from "./process/record";
 
-/** Restores local members. Their new data waits in `restoring/TOKEN/MEMBER` until it is moved into place. */
+/** Restores a backup on local members. The new data is built in `restoring/`, and then moved into place. */
 export class LocalRestoreMachines implements RestoreMachines {
   private readonly stateDir: string;
   private readonly staging: string;
@@ -43,7 +43,7 @@ export class LocalRestoreMachines implements RestoreMachines {
     return Math.max(0, ...files.filter(existsSync).map((file) => statSync(file).size));
   }
 
-  /** Names of all members that have a folder, including former members. */
+  /** Names of all local members that have a folder on disk, even if they are no longer in the definition. */
   private get names(): string[] {
     return [...readRecords(this.stateDir).keys()];
   }

@@ -80,8 +80,8 @@ export class LocalTarget implements DeploymentTarget {
   }
 
   /**
-   * Returns the value whose change makes Terraform run `up`. It stays the same if `up` has nothing to do, so that the
-   * plan is empty.
+   * Returns the `triggers_replace` value of the Terraform resource that runs `up`. It keeps its last value if no member
+   * needs a change, so that Terraform's plan is empty.
    */
   private async trigger(): Promise<string> {
     const { cluster, stateDir } = this;

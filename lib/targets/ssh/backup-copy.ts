@@ -4,7 +4,7 @@ import { isInFuture } from "../../backups/select";
 import { quotedCommand } from "../../common/advice";
 import type { Facts } from "./host";
 
-/** A member's machine, with the facts of `list_backups`. */
+/** A member's machine, with its backups and the status that it reports for `etcd.backup.copyCommand`. */
 interface Machine {
   readonly name: string;
   readonly backups: readonly Backup[];
@@ -13,10 +13,13 @@ interface Machine {
 
 const KEY = "etcd.backup.copyCommand";
 const RETRY = "`sudo systemctl start etcd-backup-copy`";
-/** How long a backup may stay uncopied before the check fails. By then, the hourly command has missed two starts. */
+/** How long a backup may wait for `etcd.backup.copyCommand` before `verify` fails: two missed hourly runs. */
 const MAX_WAIT_MS = 2 * 3_600_000;
 
-/** Reports a copy command that has failed or has not run. Omits the command's output, which may contain secrets. */
+/**
+ * Reports if `etcd.backup.copyCommand`, which copies backups off the machines, has failed or has not run. Omits the
+ * command's output, which may contain secrets.
+ */
 export function copyProblems(machines: readonly Machine[]): BackupProblem[] {
   const problems = machines.flatMap((machine) => problemOf(machine) ?? []);
   if (problems.length > 0 || machines.some(({ facts }) => facts["copy"] !== undefined)) return problems;

@@ -21,7 +21,7 @@ import type { Call, Facts, Host } from "./host";
 import { startCopy } from "./installation";
 import { problemTable, unusable } from "./preflight";
 
-/** Types of file systems that outlive a machine, as `findmnt` names them. */
+/** Matches network and shared file system types, as `findmnt` names them. Backups there survive a lost machine. */
 const NETWORK_SHARE = /^(nfs|cifs|smb|ceph|lustre|gpfs|9p|virtiofs|fuse\.)/;
 
 interface Listing {
@@ -33,21 +33,21 @@ interface Listing {
 
 interface Copy {
   readonly host: Host;
-  /** The checksum that the machine reports; undefined if the copy is damaged. */
+  /** SHA-256 of the backup file on this machine; undefined if the file is damaged or unreadable. */
   readonly sha256: string | undefined;
 }
 
 interface StoreOptions extends OpenOptions {
   /**
-   * Whether a new regular backup must leave as much free disk space for etcd as the hourly backups do. Restores do not
-   * set this, so that the reserve cannot block them.
+   * Whether a machine refuses to store a regular backup that would leave too little disk space for etcd. The limit is
+   * the same as for hourly backups. Restores leave this off, so that the limit cannot block them.
    *
    * @default false
    */
   readonly leavesReserve?: boolean;
 }
 
-/** The backup folders of all machines. They may be one network share, or each machine's own. */
+/** Keeps backups in a folder on each member's machine, accessed over SSH. The folder may be a network share. */
 export class SshBackupStore implements BackupStore {
   readonly location: string;
   private readonly folder: string;
@@ -64,8 +64,8 @@ export class SshBackupStore implements BackupStore {
   }
 
   /**
-   * The usable machines that do not belong to a different cluster. Machines without etcd are included, because `down`
-   * keeps backups.
+   * The machines on which to look for backups: all that can run commands and do not belong to a different cluster.
+   * Machines without etcd are included, because `down` keeps backups. Throws if there are none.
    */
   private get hosts(): Host[] {
     const { fleet } = this;
@@ -121,7 +121,7 @@ export class SshBackupStore implements BackupStore {
   /**
    * Hashes a backup on each machine, and returns the copies that are intact.
    *
-   * @throws {ExternalError} if they differ: root on one machine can store anything under a backup's name
+   * @throws {ExternalError} if intact copies differ, because a compromised machine may have forged one
    */
   private async validCopies(id: string, hosts: readonly Host[]): Promise<Copy[]> {
     const hash = async (host: Host): Promise<Copy> => {

@@ -19,7 +19,7 @@ import type { Host } from "./host";
 import { hasFile, wantedTrust } from "./installation";
 
 /**
- * Checks `pki/` against the certificates on the machines.
+ * Checks that the local `pki/` folder is up to date with the certificates on the members' machines.
  *
  * @throws {UsageError} if `pki/` has different CAs from the members, or older certificates
  */
@@ -30,8 +30,8 @@ export function checkPki(fleet: Fleet, options: OpenOptions, io: Progress, comma
 }
 
 /**
- * Throws if `pki/` lacks the CAs that the members trust, or only warns if it has new CAs and downtime is allowed. New
- * CAs lock out all clients, so they must come from `pki init`, not from a checkout without `pki/`.
+ * Throws if the local `pki/` folder lacks the CAs that the members trust, because new CAs would lock out all clients.
+ * Only warns if the user has already created new CAs, e.g. with `pki init`, and has set `allowDowntime`.
  */
 function checkCas(
   fleet: Fleet,
@@ -82,9 +82,9 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
 export type Pair = ReturnType<typeof changedPairs>[number];
 
 /**
- * Returns the certificates and keys of a member that differ between `pki/` and its machine.
+ * Returns a member's certificate and key pairs that differ between the local `pki/` folder and its machine.
  *
- * @param members the members that must have loaded a certificate's CA for the pair to be usable
+ * @param members the machines that must already trust a certificate's CA for its pair to be marked `isUsable`
  */
 export function changedPairs(fleet: Fleet, host: Host, name: string, members: readonly Host[]) {
   const layout = pkiLayout(fleet.cluster);
@@ -115,8 +115,8 @@ export const installPairs = (host: Host, pairs: readonly Pair[]): Promise<unknow
   host.change(["put_tls", ...pairs.flatMap(({ files }) => files.flat())]);
 
 /**
- * Checks `pki/`, and returns the members' names with a function that installs their renewed certificates. The members
- * and names come from the record, because the definition may have been edited.
+ * Returns the deployed members' names, and a function that installs their renewed certificates over SSH. Throws if the
+ * local `pki/` folder is outdated. Uses the saved member list, because the definition may have been edited.
  */
 export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progress): MemberCertificates {
   checkPki(fleet, options, io, quotedCommand("up"));
@@ -147,9 +147,11 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
 }
 
 /**
- * Returns the certificates of a member that are newer in `pki/` than on its machine, and otherwise the same.
+ * Returns a member's certificate and key pairs that were renewed in `pki/`, but are not on its machine yet. A
+ * certificate with changed names or a changed lifetime does not count as renewed.
  *
- * @throws {ExternalError} if the machine cannot be used, or only `up` can replace a certificate that is due
+ * @throws {ExternalError} if the machine cannot be used, or a certificate on it expires soon and `pki/` has a
+ * replacement that is not a usable renewal
  */
 function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
   const { failure } = host;

@@ -10,9 +10,10 @@ import { portsOf } from "./network";
 const TAKE_OVER = 'to take it over, see "Take over an existing etcd" in docs/ssh.md';
 
 /**
- * Creates a problem about an existing etcd that `up` has not installed.
+ * Creates the preflight problem for a machine with an etcd installation that cdktf-etcd does not manage. Its advice
+ * points to the guide for taking over that installation.
  *
- * @param otherwise the remedy if the user does not want to take that etcd over
+ * @param otherwise additional advice for users who do not want to take it over
  */
 const oldEtcdProblem = (message: string, otherwise?: string): Problem => ({
   message,
@@ -127,11 +128,10 @@ export function givenCertificates({ tls }: SshCluster, { machine }: Host): strin
 }
 
 /**
- * Reports packages whose purge script would delete etcd's data.
- * Purging Debian's or Ubuntu's `etcd-server` deletes the data folder and the user `etcd`, and disables `etcd.service`,
- * even years after the package was removed. dpkg keeps the script that does this until then.
+ * Reports Debian or Ubuntu packages, such as `etcd-server`, for which `apt purge` would delete etcd's data folder and
+ * user, and disable `etcd.service`. This includes removed packages, because dpkg keeps their purge scripts.
  *
- * @param isInstalled whether `up` has used this machine
+ * @param isInstalled whether cdktf-etcd has already set up this machine; the problems are then only warnings
  */
 function oldPackageProblems(facts: Facts, isInstalled: boolean): Problem[] {
   const { purgeScripts = "", existing } = facts;
@@ -151,7 +151,7 @@ function oldPackageProblems(facts: Facts, isInstalled: boolean): Problem[] {
   });
 }
 
-/** Returns a command line that moves the data out of the purge script's reach, and then purges the package. */
+/** Returns a shell command that moves etcd's data aside, and then runs `apt purge`, which would have deleted it. */
 function purgeCommand(packageName: string, { dataFolder, existing }: Facts): string {
   const { mountPoint } = MACHINE;
   const aside = `${mountPoint}-old-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`;

@@ -16,8 +16,8 @@ import { findOnPath } from "../../common/run-program";
 import type { TunnelFailure } from "../../verification/options";
 
 /**
- * Options of the master connection, which counts as lost after 20 s without a response. All other options come from the
- * user's SSH configuration.
+ * `ssh -o` options for the shared (ControlMaster) connection to a machine, which counts as lost after 20 s without a
+ * response. They override the user's SSH configuration.
  */
 const MASTER_OPTIONS = [
   "ControlMaster=yes",
@@ -31,12 +31,12 @@ const MASTER_OPTIONS = [
   "LogLevel=INFO",
 ];
 
-/** Prefix of the user ID in the output of the login. It is random, so that no login script prints it. */
+/** Marker printed before the remote user ID, to find it in SSH output. It is random, so no login script prints it. */
 const USER_TAG = `@user-${randomUUID()}`;
 
 /**
- * Remote command of the master connection: prints the user ID, and waits until its input ends. This closes the
- * connection even if this process is killed.
+ * Remote command that keeps the SSH master connection open: it prints the user ID, and waits until its input ends. The
+ * input ends when this Node.js process exits or is killed, so the connection is never left behind.
  */
 const MASTER_COMMAND = `sh -c 'echo ${USER_TAG} $(id -u); exec cat >/dev/null'`;
 
@@ -45,15 +45,15 @@ const MAX_TMPDIR_LENGTH = 60;
 
 const asOptions = (options: readonly string[]): string[] => options.flatMap((option) => ["-o", option]);
 
-/** One connection of the user's `ssh` to a machine. All calls and the tunnel share it, until this process exits. */
+/** An OpenSSH master connection to a machine. Remote commands and port forwarding share it until this process exits. */
 export class SshConnection {
   private static readonly all = new Map<string, SshConnection>();
   isRoot = false;
-  /** Why there is no connection. */
+  /** Why the SSH connection could not be opened or was lost; undefined while it works. */
   failure: TunnelFailure | undefined;
-  /** Why the machine does not respond, e.g. `No route to host`. Undefined if it only refuses the login. */
+  /** Why the machine does not respond, e.g. `No route to host`. Undefined if it responds, even to refuse the login. */
   unreachableCause: string | undefined;
-  /** Local address that leads to the client port, after {@link openTunnel}. */
+  /** Local address that is forwarded to etcd's client port on the machine; undefined before {@link openTunnel}. */
   tunnel: Address | undefined;
   private readonly folder = mkdtempSync(
     join(tmpdir().length > MAX_TMPDIR_LENGTH ? "/tmp" : tmpdir(), "etcd-ssh-"),
@@ -73,7 +73,7 @@ export class SshConnection {
     return sshDestination(this.machine, this.login);
   }
 
-  /** The command that logs in, for advice. */
+  /** The `ssh` command line that logs in to this machine, to show in error messages. */
   get command(): string {
     return ["ssh", ...this.destination].join(" ");
   }
@@ -128,7 +128,7 @@ export class SshConnection {
     master.once("exit", () => (this.failure ??= CONNECTION_LOST));
   }
 
-  /** Writes a pinned host key to a file, and returns the options for prompts and host keys. */
+  /** Returns the `ssh` options for prompts and host key checks. Writes any pinned key to a `known_hosts` file. */
   private prepareLogin(mayAsk: boolean): string[] {
     const { hostKey } = this.machine;
     const batchMode = mayAsk ? "no" : "yes";
@@ -143,7 +143,7 @@ export class SshConnection {
     return options;
   }
 
-  /** Starts a command in the login shell. It exits with 255 if the connection is lost. */
+  /** Starts a command on the machine over SSH. The returned process exits with 255 if the connection is lost. */
   spawn(command: string): Child {
     return this.client([], [command]);
   }
@@ -180,7 +180,7 @@ export class SshConnection {
     this.tunnel = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
   }
 
-  /** Why the tunnel does not lead to etcd, as far as `ssh` has reported it. */
+  /** Why the SSH tunnel to etcd's client port does not work; undefined if `ssh` has reported no known problem. */
   get tunnelFailure(): TunnelFailure | undefined {
     if (this.failure !== undefined) return this.failure;
     const reason = [...this.errors.matchAll(/open failed: (.*)/g)].at(-1)?.[1] ?? "";
@@ -261,8 +261,8 @@ export function untilPrinted(
 }
 
 /**
- * Timeout for a direct connection, longer than a round trip to any continent. If it is too short, the only cost is the
- * detour through SSH.
+ * Timeout for testing whether etcd's client port is reachable without an SSH tunnel. It exceeds a round trip to any
+ * continent, and a false timeout only means that a tunnel is used.
  */
 const DIRECT_TIMEOUT_MS = 1000;
 

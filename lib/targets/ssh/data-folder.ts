@@ -20,8 +20,8 @@ export function refuseOtherDataFolder(fleet: Fleet): void {
 }
 
 /**
- * Reports foreign files in `etcd.dataDir`, and folders with unsafe or too strict permissions. Uses the facts of
- * `check_data_folder` and `closed_folders`.
+ * Reports unrelated files in a machine's `etcd.dataDir`, and folders whose permissions are unsafe or lock etcd out. The
+ * shell functions `check_data_folder` and `closed_folders` provide the input.
  */
 export function* dataFolderProblems(
   fleet: Fleet,

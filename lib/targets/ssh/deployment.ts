@@ -30,11 +30,11 @@ import { refuseMovedClients, refuseMovedPeers, refuseOtherAddress } from "./netw
 import { preflight, problemTable, unusable } from "./preflight";
 import { SshRestore } from "./restore-machines";
 
-/** A cluster on the user's machines, to which this run is connected. */
+/** Inspects, changes, restores and removes a cluster on the user's own machines, over open SSH connections. */
 export class SshDeployment implements Deployment {
   readonly cancelRestore = () => NO_WORK;
   readonly savedMembers: ClusterState["listed"];
-  /** Carries out the steps. It can install etcd only after {@link preflight} has found the architectures. */
+  /** Installs, starts and stops members. It can install etcd only after {@link preflight} has detected CPU types. */
   private machines: SshMachines;
 
   constructor(
@@ -124,9 +124,11 @@ export class SshDeployment implements Deployment {
   }
 
   /**
-   * Returns the lines of the plan for changed files that no step mentions.
+   * Describes the pending updates of files and certificates on existing members, as lines for the plan that the user
+   * confirms. Omits updates that `steps` already imply.
    *
-   * @param waiting the members whose steps are left for a later run
+   * @param waiting names of the members whose changes are postponed while a machine is unreachable
+   * @param planned in a dry run, the certificates that a real run would have issued
    */
   private describeUpdates(steps: readonly Step[], waiting: string[], planned: readonly string[]): string[] {
     const { fleet, machines } = this;
@@ -172,7 +174,10 @@ export class SshDeployment implements Deployment {
     return new SshRestore(fleet, machines, io);
   }
 
-  /** Stops the members, or removes everything that `up` has installed. It fails at the end if it skips a machine. */
+  /**
+   * Returns the action for `down`, which stops the members or, with `deleteData`, uninstalls etcd and deletes its data.
+   * The action skips machines that it cannot use, and then throws an error that lists them.
+   */
   teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
     const { fleet, machines } = this;
     const { onLine } = this.io;
@@ -230,8 +235,8 @@ function describeCleanUp(fleet: Fleet, host: Host): string {
 }
 
 /**
- * Throws if etcd lists a member whose machine is in {@link Fleet.unconfirmed}. `up` would treat that member as added by
- * hand, and drop its machine from the record.
+ * Throws if etcd lists a member on a machine that is neither in the definition nor proven to belong to the cluster
+ * ({@link Fleet.unconfirmed}). Otherwise, `up` would treat the member as added by hand, and forget its machine.
  */
 function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: ClusterState): void {
   const names = unconfirmed

@@ -24,16 +24,16 @@ interface FleetOptions extends Progress {
   readonly withoutLock?: boolean | undefined;
 }
 
-/** The machines of a cluster: those in the definition, and former ones that still have a member. */
+/** The SSH machines of a cluster: those in the definition, and those dropped from it but not yet cleaned up. */
 export class Fleet {
   readonly wanted: Host[] = [];
   former: Host[] = [];
-  /** Names of the members before this run. */
+  /** Names of the members in the saved cluster record when this command started. */
   previousNames: readonly string[] = [];
   record: SshRecord;
   /**
-   * Machines outside the definition that neither the local record nor a majority of the machines' records confirms. No
-   * command connects to them.
+   * Machines that a saved cluster record lists, but that are ignored because the entry may be forged. They are not in
+   * the definition, in this computer's copy of the record, or in a majority of the machines' copies.
    */
   unconfirmed: readonly SshMachine[] = [];
   private readonly locks: Held[] = [];
@@ -84,7 +84,7 @@ export class Fleet {
     return [...this.wanted, ...this.former];
   }
 
-  /** The hosts that can be used, and on which this cluster is installed. */
+  /** The machines that can run commands over SSH, and whose saved cluster record says they belong to this cluster. */
   get own(): Host[] {
     return this.hosts.filter((host) => this.isOwn(host));
   }
@@ -94,7 +94,10 @@ export class Fleet {
     return this.own.filter((host) => this.installedOn(host).isRunning);
   }
 
-  /** Existing members in the definition whose machines do not respond. Empty if no usable machine has the cluster. */
+  /**
+   * The deployed members that are still in the definition, but whose machines do not respond to SSH. Empty if none of
+   * the cluster's machines can be used.
+   */
   get unreachable(): (UnreachableMember & { readonly host: Host })[] {
     return this.wanted.flatMap((host) => {
       const { unreachableCause: cause, command: check } = host.connection;
@@ -115,8 +118,9 @@ export class Fleet {
   }
 
   /**
-   * Warnings about ignored records and unconfirmed machines. An older record causes no warning, because a machine can
-   * miss a change.
+   * Warnings about the cluster records saved on the machines: copies that are invalid, and copies or listed machines
+   * that the other machines do not confirm. A merely outdated copy causes no warning, because a machine can miss an
+   * update.
    */
   get warnings(): string[] {
     const { record } = this;
@@ -145,7 +149,7 @@ export class Fleet {
     return parseRecord(this.facts.get(host)?.["record"]);
   }
 
-  /** Returns what the last {@link inspect} found on a machine. Machines outside the cluster count as empty. */
+  /** Returns what was installed on a machine at the last {@link inspect}; nothing if it is not part of the cluster. */
   installedOn(host: Host): Installed {
     return parseInstalled(this.isOwn(host) ? this.facts.get(host)! : {}, this.cluster.dataDir);
   }
@@ -157,8 +161,8 @@ export class Fleet {
   }
 
   /**
-   * Saves the record locally, and on each machine whose copy differs. This makes the machines in the definition part of
-   * the cluster.
+   * Saves the cluster record (machines, member list and latest restore) on this computer and on the reachable machines.
+   * Having this file marks a machine as part of the cluster.
    */
   async save(changes: Partial<Pick<SshRecord, "members" | "restore">> = {}): Promise<void> {
     const machines = this.hosts.map(({ machine }) => machine);
@@ -188,8 +192,8 @@ export class Fleet {
   }
 
   /**
-   * Awaits a change, and only warns if it fails on a former machine: a full or broken disk may be why its member
-   * leaves.
+   * Awaits an operation on a machine. If it fails on a machine that is no longer in the definition, warns and returns
+   * undefined instead of throwing, so that a broken disk cannot block the machine's removal.
    */
   async tolerateOnFormerHost<T>(host: Host, change: Promise<T>): Promise<T | undefined> {
     try {
@@ -202,20 +206,20 @@ export class Fleet {
     }
   }
 
-  /** Stops a member, so that it stays stopped after a reboot. */
+  /** Stops and disables the systemd units for etcd and its backups, so that they stay stopped after a reboot. */
   async stop(host: Host): Promise<void> {
     const units = [BACKUP_TIMER, "etcd-backup.service", "etcd-backup-copy.service", "etcd.service"];
     await host.change(["stop_units", ...units]);
   }
 
-  /** Removes what `up` has installed. */
+  /** Stops and uninstalls etcd on a machine, and either deletes its data or moves the data aside. */
   async uninstall(host: Host, data: "delete_data" | "set_data_aside"): Promise<void> {
     await this.stop(host);
     await host.change([data], ["uninstall", ...installedPaths(this.cluster)]);
     this.facts.delete(host);
   }
 
-  /** Deletes this computer's copy of the record, so that the next `up` can create an empty cluster. */
+  /** Deletes this computer's saved list of the cluster's machines and members, so that `up` can start from scratch. */
   deleteLocalRecord(): void {
     rmSync(sshRecordFile(this.cluster.name), { force: true });
   }

@@ -13,7 +13,7 @@ import { renderTemplate } from "../../rendering/template";
 import type { TunnelFailure } from "../../verification/options";
 import { CONNECTION_LOST, untilPrinted, type SshConnection } from "./connection";
 
-/** A shell function in the partials of `templates/scripts/ssh-machine.bash.hbs`. */
+/** Name of a shell function that manages a machine over SSH; see `templates/scripts/ssh-machine.bash.hbs`. */
 type MachineFunction =
   | "begin"
   | "check_data_folder"
@@ -43,7 +43,7 @@ type MachineFunction =
   | "survey"
   | "uninstall";
 
-/** A function of `templates/scripts/ssh-backups.bash.hbs`. */
+/** Name of a shell function for backups and restores on a machine; see `templates/scripts/ssh-backups.bash.hbs`. */
 type BackupFunction =
   | "check_backup_folder"
   | "database_revision"
@@ -59,23 +59,26 @@ type BackupFunction =
   | "store_backup"
   | "switch_data";
 
-/** A shell function or a program, and its arguments. */
+/** A command to run on a machine over SSH: the name of a shell function or program, followed by its arguments. */
 export type Call = readonly [MachineFunction | BackupFunction | "rm" | "systemctl", ...(string | number)[]];
 
-/** The values that the shell functions on a machine have reported with `fact NAME VALUE`, by name. */
+/** Named results of a script that ran on a machine over SSH. The script prints each with `fact NAME VALUE`. */
 export type Facts = Readonly<Partial<Record<string, string>>>;
 
 /** Splits a value that a machine has reported into its non-empty lines. */
 export const lines = (fact = ""): string[] => fact.split("\n").filter((line) => line !== "");
 
-/** How long the lock of a run that has lost its connection blocks the next one. */
+/** How long a machine keeps a command's lock after its heartbeats stop, e.g. because the SSH connection was lost. */
 export const HOLD_SECONDS = 30;
 const HEARTBEAT_MS = 5000;
 const SSH_FAILED = 255;
-/** The exit code of `lock` if another run has the lock: `EX_TEMPFAIL` in sysexits.h. */
+/** Exit code of the remote shell function `lock` if the machine is already locked: `EX_TEMPFAIL` in sysexits.h. */
 const LOCKED = 75;
 const ROOT_MARKER = `@root-${randomUUID()}`;
-/** Random prefix of each fact in a machine's output. It is never in a command line, which other users could read. */
+/**
+ * Random marker that remote scripts print before each result, to set results apart from other output. It is never in a
+ * command line, where other users of the machine could read it.
+ */
 const TAG = randomUUID();
 const WRONG_PASSWORD = /, try again\.?$/m;
 
@@ -85,7 +88,7 @@ export interface Held {
   readonly release: () => Promise<void>;
 }
 
-/** Another run has the lock of a machine. */
+/** Thrown if a different cdktf-etcd process holds the lock on a machine. */
 export class HostLockedError extends ExternalError {
   constructor(
     label: string,
@@ -99,15 +102,15 @@ export class HostLockedError extends ExternalError {
 export class Host {
   /** This run's lock on the machine, if it has taken one. Once the lock is lost, no command starts. */
   lock: Held | undefined;
-  /** The machine's IP addresses for the member's `address` and `clientAddress`, after the preflight. */
+  /** Maps the member's `address` and `clientAddress` to this machine's matching IP addresses. Set by `preflight`. */
   resolved: ReadonlyMap<string, readonly string[]> = new Map();
   private sudoFailure: TunnelFailure | undefined;
   private password: string | undefined;
 
   /**
-   * Wraps the connection to a machine.
+   * Creates a runner for root commands on the machine at the other end of `connection`.
    *
-   * @param label the member's name, with the address if another machine has taken over that name
+   * @param label name for messages: the member's name, plus the address if two machines have that name
    */
   constructor(
     readonly label: string,
@@ -120,7 +123,7 @@ export class Host {
     return this.connection.machine;
   }
 
-  /** Why commands cannot run. */
+  /** Why commands cannot run on this machine: SSH or sudo has failed. Undefined if both work. */
   get failure(): TunnelFailure | undefined {
     return this.connection.failure ?? this.sudoFailure;
   }
@@ -153,7 +156,7 @@ export class Host {
   }
 
   /**
-   * Runs the calls in one root shell, and returns the values that they report.
+   * Runs commands in one root shell on the machine, and returns the named values that they print.
    *
    * @param inputFile local file for the standard input of the calls
    * @throws {ExternalError} if a call fails, or the connection is lost
@@ -174,7 +177,7 @@ export class Host {
     return Object.fromEntries(facts.map(([, name = "", value = ""]) => [name, value]));
   }
 
-  /** Runs calls like {@link run}, but the machine completes them even if the connection is lost. */
+  /** Runs commands as root like {@link run}, but the machine completes them even if the SSH connection is lost. */
   change(...calls: readonly Call[]): Promise<Facts> {
     return this.run([["begin"], ...calls]);
   }
@@ -184,7 +187,7 @@ export class Host {
     return this.receive(["send", path, offsetBytes], file);
   }
 
-  /** Saves the data that a shell function sends to a new local file that only its owner can read. */
+  /** Runs a shell function on the machine, and saves its output in a local file with mode 0600. */
   async receive(call: Call, file: string): Promise<void> {
     const { signal } = this;
     const child = this.start([call]);
@@ -195,7 +198,8 @@ export class Host {
   }
 
   /**
-   * Yields the data that a shell function sends. The function's input stays open for as long as the data is read.
+   * Runs a shell function on the machine, and streams its output. Closes the function's standard input when the caller
+   * stops reading.
    *
    * @throws {ExternalError} if the machine cannot be used, or the call fails
    */
@@ -213,7 +217,10 @@ export class Host {
     }
   }
 
-  /** Starts a shell function that waits in `hold`, and keeps it alive with heartbeats until it is released. */
+  /**
+   * Starts a long-running shell function on the machine, such as one that holds a lock. Sends it heartbeats until the
+   * caller releases the returned handle.
+   */
   async hold(call: Call): Promise<Held> {
     const child = this.start([call]);
     const stderr = text(child.stderr);
@@ -256,7 +263,10 @@ export class Host {
     return child;
   }
 
-  /** Starts bash as root on the machine. With `-k`, sudo always reads the password, so it never reaches bash. */
+  /**
+   * Starts bash as root on the machine, with sudo if needed. `sudo -k` ignores cached credentials; otherwise, sudo
+   * could leave the password on standard input, and bash would run it as a command.
+   */
   private shell(): Child {
     const { connection, password } = this;
     if (connection.isRoot) return connection.spawn("bash -s");
@@ -286,7 +296,10 @@ export class Host {
   }
 }
 
-/** Holds back the input until the shell runs. sudo-rs reads past the password, so bash would miss the start. */
+/**
+ * Buffers writes to the child's standard input until sudo has started the root shell. Otherwise, sudo-rs would consume
+ * the start of the script along with the password.
+ */
 function delayInput(child: Child): void {
   const { stdin } = child;
   const input = (child.stdin = new PassThrough().on("error", () => undefined));
@@ -312,7 +325,7 @@ function sudoRemedy(stderr: string): string {
   return `${onTerminal}let the user run all commands with sudo and NOPASSWD, or set ssh.user: root`;
 }
 
-/** Yields the output after the marker `data follows`, and so skips what login scripts print. */
+/** Yields a remote command's output after the marker `data follows`, which skips anything that login scripts print. */
 async function* sentData(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
   const marker = `${TAG} data follows\0`;
   let head = Buffer.alloc(0);
@@ -335,6 +348,6 @@ const lastLine = (output: string): string =>
 export interface Problem extends Diagnostic {
   /** Whether the problem is only reported, and does not stop the run. @default false */
   readonly isWarning?: boolean;
-  /** Whether the problem is an existing etcd that `up` has not installed. @default false */
+  /** Whether the problem is an etcd installation on the machine that cdktf-etcd does not manage. @default false */
   readonly isOldEtcd?: boolean;
 }

@@ -17,16 +17,16 @@ const UNIT_FILE = "/etc/systemd/system/etcd.service";
 
 export const BACKUP_TIMER = "etcd-backup.timer";
 
-/** Starts `etcd.backup.copyCommand`, if there is one, and does not wait for it. */
+/** Returns the remote command that starts `etcd.backup.copyCommand` in the background; empty if that is not set. */
 export const startCopy = ({ etcd }: SshCluster): Call[] =>
   etcd.backup?.copyCommand === undefined ? [] : [["start_copy"]];
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
-/** What is installed on a machine. */
+/** The observed state of a member's machine: its etcd release, configuration, certificates, services and data. */
 export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
   readonly variables: ReadonlyMap<string, string>;
-  /** Release and checksum of the tarball. */
+  /** The installed etcd release and the checksum of its tarball, as `RELEASE SHA256`; undefined if not installed. */
   readonly build: string | undefined;
   readonly databaseBytes: number;
   readonly trust: string | undefined;
@@ -36,7 +36,7 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
   readonly takesBackups: boolean;
   readonly copyProgram: string | undefined;
   readonly hasPreparedRestore: boolean;
-  /** Token of the restore that has created the data. */
+  /** ID of the restore that created the member's data; undefined if the data did not come from a restore. */
   readonly restoreToken: string | undefined;
   /** Checksums of the installed files, as printed by `sha256sum`. */
   readonly checksums: string;
@@ -123,7 +123,7 @@ export function wantedTrust(cluster: SshCluster): string | undefined {
   return trustInFiles([clientCa.certFile, peerCa.certFile]);
 }
 
-/** Paths of the configuration files, which are the same on all machines. */
+/** Returns the paths of the configuration files, scripts and systemd units that `up` installs on every machine. */
 export function installedPaths(cluster: SshCluster): string[] {
   return renderSshFiles(cluster, cluster.members[0]!).map(({ path }) => path);
 }
@@ -131,7 +131,7 @@ export function installedPaths(cluster: SshCluster): string[] {
 export const hasFile = ({ checksums }: Installed, path: string, content: string): boolean =>
   checksums.split("\n").includes(`${sha256(content)}  ${path}`);
 
-/** The files of a member, as the definition asks for them. */
+/** Renders the files that a member's machine should have, and builds the remote commands that install them. */
 export class Installation {
   constructor(
     private readonly cluster: SshCluster,
@@ -156,7 +156,8 @@ export class Installation {
   }
 
   /**
-   * Returns the calls that install everything. etcd must be stopped, and a new build must already be on the machine.
+   * Returns the remote commands that install a member's binaries, certificates, configuration and systemd units. Before
+   * they run, etcd must be stopped, and any new etcd release must have been uploaded to the machine.
    */
   install(installed: Installed, existingCluster?: string): Call[] {
     return [
@@ -169,7 +170,7 @@ export class Installation {
   }
 
   /**
-   * Returns what {@link refresh} would update, or undefined if the machine is up to date.
+   * Returns whether a machine's certificates or other files need an update by {@link refresh}; undefined if not.
    *
    * @param planned in a dry run, the certificates that a real run would have issued; their files may not exist
    */
@@ -181,7 +182,10 @@ export class Installation {
     return hasUnits && hasFiles && !installed.hasPreparedRestore ? undefined : "files";
   }
 
-  /** Returns the plan's line for a changed `copyCommand`. It omits the command, which may contain a secret. */
+  /**
+   * Returns a line that tells the user that `etcd.backup.copyCommand` will be set, changed or removed; empty if it
+   * stays the same. The line omits the command, which may contain a secret.
+   */
   copyCommandChange({ copyProgram }: Installed): string[] {
     const programs = [copyProgram, this.files().find(({ path }) => path === MACHINE.copyProgram)?.content];
     const [old, wanted] = programs.map((text = "") => /^COMMAND=(.*)^FOLDER=/ms.exec(text)?.[1]);
@@ -197,7 +201,7 @@ export class Installation {
     return tlsSources(this.cluster, this.member.name).some(([, file]) => certificates.includes(file));
   }
 
-  /** Returns the calls that install the certificates, files and units that need no restart. */
+  /** Returns the remote commands that update certificates, files and systemd units without restarting etcd. */
   refresh(installed: Installed): Call[] {
     return [
       ...this.writeTls(installed),
@@ -243,7 +247,7 @@ export class Installation {
     });
   }
 
-  /** Returns the member's files except the env file, which etcd reads only when it starts. */
+  /** Returns the files that can be updated while etcd runs: all except the env file, which needs a restart. */
   private refreshedFiles(): MachineFile[] {
     return this.files().filter(({ path }) => path !== MACHINE.envFile);
   }

@@ -31,24 +31,28 @@ import type { Call, Facts, Host } from "./host";
 import { Installation, wantedTrust } from "./installation";
 import { clientUrlOf } from "./network";
 
-/** Exit code of `timeout`. */
+/** Exit code of the `timeout` program when its command has timed out. */
 const TIMED_OUT = "124";
-/** How often to try starting a new member, which exits if it asks a follower that still has the old member list. */
+/** Maximum attempts to start a newly added member. etcd exits if the peer it contacts does not know of it yet. */
 const JOIN_ATTEMPTS = 3;
 const JOIN_RETRY_MS = 1000;
 
-/** The members on machines that are reached over SSH. A member is identified by its address. */
+/** Observes, installs, starts and stops members over SSH. A member is identified by its address. */
 export class SshMachines implements Machines {
   readonly installations: ReadonlyMap<Host, Installation>;
   readonly etcd: EtcdApi;
   /** Machines to which this run has copied etcd. */
   private readonly staged = new Set<Host>();
   private readonly direct = new Set<Host>();
-  /** Members' machines that were reinstalled or replaced at the same address. */
+  /** Machines of existing members that were found blank, because they were reinstalled or replaced. */
   private readonly emptied: readonly Host[];
   private hasQuorum = false;
 
-  /** Creates an {@link Installation} for each machine in `architectures`. etcd is installed only on those. */
+  /**
+   * Sets up the management of members over SSH.
+   *
+   * @param architectures the CPU architecture of each machine; etcd can only be installed on machines in this map
+   */
   constructor(
     private readonly fleet: Fleet,
     private readonly options: OpenOptions,
@@ -87,8 +91,8 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * The etcd users that members need for backups if authentication is on, and the users of former members. The latter
-   * must be removed, because their certificates are still valid.
+   * The etcd users to create (`wanted`), so that members can take backups with authentication on, and the users to
+   * delete (`former`), because removed members still have valid certificates. Undefined if members need no users.
    */
   get users(): MemberUsers | undefined {
     const { cluster, previousNames } = this.fleet;
@@ -115,7 +119,7 @@ export class SshMachines implements Machines {
     // `start` and `setDataAside` stop the member in the same call, which survives a lost connection.
   }
 
-  /** Reads the cluster's state from the members that were running at the last inspection. Changes nothing. */
+  /** Returns the cluster's state, from the last inspection of the machines and a query to the running members. */
   async clusterState(): Promise<ClusterState> {
     const { fleet } = this;
     const { running } = fleet;
@@ -168,13 +172,13 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * Fills in the name and client URL of a listed member from the machine at its peer address. A member with data thus
-   * counts as started even if etcd has not published its name: it may have voted, so it must not start without data
-   * again.
+   * Completes an entry of etcd's member list with the name and client URL of the machine at its peer address. An entry
+   * without a name, which means "never started", stays unchanged unless that machine has etcd data.
    */
   private identify(member: ListedMember): ListedMember {
     const [peerUrl = ""] = member.peerUrls;
     const host = this.hostAt(peerUrl);
+    // A member with data may have voted, so it counts as started, and must not start again without its data.
     if (host === undefined || (member.name === "" && this.fleet.installedOn(host).data !== "kept")) {
       return member;
     }
@@ -197,7 +201,7 @@ export class SshMachines implements Machines {
     );
   }
 
-  /** Downloads the tarballs that the machines need to the cache, and returns their paths by checksum. */
+  /** Downloads the etcd tarballs that the machines need into the local cache, and returns their paths by checksum. */
   async downloadEtcd(): Promise<Map<string, string>> {
     const { fleet, io, unstaged } = this;
     const { release, downloadBaseUrl } = fleet.cluster.etcd;
@@ -300,7 +304,7 @@ export class SshMachines implements Machines {
     }
   }
 
-  /** The running members with new certificates that all running members accept. */
+  /** The new certificates and keys to install on each running member, limited to those all running members trust. */
   get renewals(): [Host, Pair[]][] {
     const { fleet } = this;
     const { running } = fleet;
@@ -312,9 +316,10 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * Installs the files that need no restart, and cleans up former machines. Runs after the last step.
+   * Finishes a cluster change: updates the files that need no restart, and uninstalls etcd from the machines of removed
+   * members.
    *
-   * @param waiting steps that remain. Their members keep their files, so that the next run sees the difference.
+   * @param waiting postponed steps. Their members are not updated, so that the next `up` still finds them outdated.
    */
   async finish(waiting: readonly Step[] = []): Promise<void> {
     const { fleet } = this;
@@ -350,8 +355,8 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * Warns that the keys on lost machines still give access. Certificates are not revoked, and etcd cannot distinguish a
-   * member's old certificate from its new one.
+   * Warns that the TLS private keys on machines that could not be cleaned up still give access to the cluster. Their
+   * certificates are not revoked, so etcd accepts them until they expire.
    */
   private warnAboutKeys(lost: readonly Host[]): void {
     const { tls, members } = this.fleet.cluster;

@@ -90,7 +90,10 @@ export function* addressProblems({ cluster }: Fleet, host: Host, facts: Facts): 
   }
 }
 
-/** Checks the routes from a machine to the other members. */
+/**
+ * Reports peers whose names a machine cannot resolve. For a new member with TLS, also reports routes whose source IP is
+ * not the member's address, because its peers would reject the connection.
+ */
 export function* routeProblems(
   { cluster }: Fleet,
   host: Host,
@@ -123,8 +126,8 @@ export function* routeProblems(
 }
 
 /**
- * Throws if a member's address has changed. Its machine would count as new, and have its data set aside while the
- * quorum needs it.
+ * Throws if the definition changes the address of an existing member. Otherwise, `up` would treat the machine as new,
+ * and move aside data that the quorum needs.
  */
 export function refuseOtherAddress(fleet: Fleet): void {
   const { members } = fleet.record;
@@ -146,11 +149,14 @@ export function refuseOtherAddress(fleet: Fleet): void {
   }
 }
 
-/** Returns a member's client URL, with the address from the definition, or from the record for a former machine. */
+/** Returns a member's client URL. A machine that is no longer in the definition uses its saved address. */
 export const clientUrlOf = ({ tls, ports }: SshCluster, { machine }: Host): string =>
   urlOf(tls === undefined ? "http" : "https", machine.clientAddress ?? machine.address, ports.client);
 
-/** Throws if the client address or port of a running member has changed. The member would count as failed. */
+/**
+ * Throws if the definition changes the client address or port of a running member. The member does not listen there
+ * yet, so `up` would wrongly treat it as failed.
+ */
 export function refuseMovedClients(fleet: Fleet): void {
   const { running } = fleet;
   const moved = running.flatMap((host) => {
@@ -176,8 +182,8 @@ export function refuseMovedClients(fleet: Fleet): void {
 }
 
 /**
- * Throws if the peer port has changed. The general guards could miss this, because the members would not be recognized
- * in the member list.
+ * Throws if the definition changes the peer port of an existing cluster. SSH clusters need their own check, because
+ * their machines are matched to etcd's member list by address and port.
  */
 export function refuseMovedPeers(fleet: Fleet, { listed }: ClusterState): void {
   const old = fleet.own

@@ -28,10 +28,10 @@ interface HostSurvey {
 }
 
 const ARCHITECTURES: Readonly<Record<string, Architecture>> = { x86_64: "amd64", aarch64: "arm64" };
-/** The first version with `SystemCallFilter=@system-service`. */
+/** Oldest supported systemd version: the first with `SystemCallFilter=@system-service`. */
 const OLDEST_SYSTEMD = 239;
 const MIB = 2 ** 20;
-/** Minimum free disk space: for five WAL files of 64 MB and a small database, and for two etcd releases. */
+/** Minimum free disk space. `data` fits five 64 MB WAL files and a small database; `programs`, two etcd releases. */
 const MIN_FREE_MIB = { data: 512, programs: 256 };
 /** Minimum memory: what a machine with 512 MiB reports after the kernel has reserved its share. */
 const MIN_MEMORY_MIB = 400;
@@ -43,15 +43,15 @@ const SLOW_DISK_MS = 10;
 const DISK_WRITES = 20;
 /** Maximum difference between the machines' clocks. Above it, etcd warns "prober found high clock drift". */
 const MAX_CLOCK_DIFFERENCE_MS = 1000;
-/** How far a machine's clock may be behind this computer's, which sets the dates of certificates and backups. */
+/** How far a machine's clock may lag behind this computer's. New certificates and backups get this computer's time. */
 const MAX_CLOCK_BEHIND_MS = 30_000;
 
 /**
- * Checks the machines in the definition. If a member already has data, problems that only degrade it are warnings, so
- * that they do not prevent repairs.
+ * Checks that the machines in the definition can run etcd: system, disks, network and clocks. On existing members,
+ * problems such as low disk space are only warnings, so that they do not block repairs.
  *
- * @param isDryRun if true, an existing etcd that `up` has not installed is only a warning
- * @returns the architecture of each machine
+ * @param isDryRun if true, an etcd installation that cdktf-etcd does not manage is only a warning
+ * @returns the CPU architecture of each machine that was checked
  * @throws {ExternalError} with a table of all problems
  */
 export async function preflight(
@@ -129,8 +129,9 @@ function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isDryRun
 }
 
 /**
- * Returns extra advice if all machines are unreachable, or if one is and the definition may be out of date. The usual
- * advice would then create an empty cluster, or remove the machine that has replaced the dead one.
+ * Returns advice for two cases in which the user should not simply replace an unreachable machine: all machines are
+ * unreachable, or the cluster has machines that the definition lacks, so the definition may be outdated. Otherwise
+ * returns undefined.
  */
 function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefined {
   const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);
@@ -214,7 +215,7 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
   }
 }
 
-/** Reports a backup folder that is a link, or that non-root users can change, as `check_backup_folder` found it. */
+/** Reports a machine's backup folder if it is a symbolic link, or if users other than root can change it. */
 function* backupFolderProblems(cluster: SshCluster, facts: Facts): Iterable<Problem> {
   const hasCopy = cluster.etcd.backup?.copyCommand !== undefined;
   const openFolder = facts[hasCopy ? "openCopyFolder" : "openFolder"];

@@ -19,7 +19,10 @@ const oldDatabase = z.object({
   revision: z.int().nonnegative().optional(),
 });
 
-/** Schema of a recorded restore. It is strict, because its strings become part of paths, shell commands and advice. */
+/**
+ * Schema of a restore's progress, as saved on the machines. Its strings are tightly restricted, because they end up in
+ * paths, shell commands and messages.
+ */
 const restoreSchema = z.object({
   backup: z
     .object({ id: backupFile, sizeBytes: z.int().nonnegative() })
@@ -39,8 +42,8 @@ const restoreSchema = z.object({
 } satisfies Record<keyof Restore, z.ZodType>);
 
 /**
- * Schema of a member's ID or name. Members that were added by hand can have any name and URL, so unusual values become
- * `unknown` instead of being refused.
+ * Schema of an ID or name in the saved member list. A value with unusual characters becomes `unknown` instead of
+ * failing, because a member that was added by hand can have any name.
  */
 const word = z
   .string()
@@ -62,13 +65,13 @@ const identitySchema = z.object({
 });
 
 /**
- * Schema of the record, which marks a machine as part of a cluster, and has what `up` needs while etcd is stopped.
- * Every machine has a copy, so that any computer with the definition and `pki/` can change the cluster.
+ * Schema of the cluster record: a JSON file with the cluster's identity, machines and member list, which is readable
+ * even while etcd is down. Every machine has a copy, so any computer with the definition and `pki/` can run `up`.
  */
 export const recordSchema = identitySchema.extend({
-  /** Version number, which grows with each change. It is 0 if the record was never saved, or is invalid. */
+  /** Version of the cluster record, which grows with each change. It is 0 if the record is unsaved or invalid. */
   serial: z.number().nonnegative(),
-  /** `etcd.dataDir`; unknown if the serial is 0. */
+  /** The `etcd.dataDir` with which the cluster was deployed; undefined in an unsaved or invalid cluster record. */
   dataDir: dataFolder.optional(),
   /** The cluster's machines, including those that are about to join or leave. */
   machines: z.array(
@@ -84,7 +87,7 @@ export const recordSchema = identitySchema.extend({
   members: z
     .array(z.object({ id: word, name: word, peerUrls: urls, clientUrls: urls, isLearner: z.boolean() }))
     .readonly(),
-  /** The latest restore. */
+  /** Progress of the latest restore from a backup, finished or not. */
   restore: restoreSchema.optional(),
 });
 export type SshRecord = z.infer<typeof recordSchema>;
@@ -98,8 +101,8 @@ export const emptyRecord = ({ name, id }: Pick<SshRecord, "name" | "id">): SshRe
 });
 
 /**
- * Parses a record, or returns undefined if it has no valid name and ID. If only the rest is invalid, returns an empty
- * record, so that `up` can repair it.
+ * Parses the cluster record, the JSON file that lists a cluster's machines and members. Returns undefined without a
+ * valid cluster name and ID. If other fields are invalid, returns a record with empty lists, which `up` can repair.
  */
 export function parseRecord(text = ""): SshRecord | undefined {
   const value = tryParseJson(text);
@@ -107,18 +110,18 @@ export function parseRecord(text = ""): SshRecord | undefined {
 }
 
 export interface ChosenRecord {
-  /** The record without the unconfirmed machines. */
+  /** The trusted copy of the cluster record, without machines that neither the definition nor other copies confirm. */
   readonly record: SshRecord;
   readonly unconfirmed: SshRecord["machines"];
 }
 
 /**
- * Chooses the latest record that the local copy or a majority confirms, or else the oldest one. A run only acts on a
- * change after it has saved it everywhere, so the previous record is still true after an interruption.
+ * Chooses which copy of the cluster record (the saved list of machines and members) to trust, since a machine could
+ * forge its copy. Takes the newest that matches this computer's copy or a majority of the copies, or else the oldest.
  *
- * @param found the records with the cluster's name, one for each machine
- * @param local this computer's copy; it is the record if all machines are new or empty
- * @param defined the addresses in the definition, and those that are already confirmed
+ * @param found the copies read from the machines
+ * @param local this computer's copy, which is used if no machine has a valid copy
+ * @param defined addresses of the machines that are known to belong to the cluster, e.g. from the definition
  */
 export function chooseRecord(
   found: readonly SshRecord[],
@@ -140,6 +143,7 @@ export function chooseRecord(
     records.filter(agrees).length >= Math.max(2, quorum(records.length));
   const isConfirmed = (record: SshRecord): boolean =>
     isDeepStrictEqual(record, known) || hasMajority((other) => isDeepStrictEqual(other, record));
+  // A run acts on a change only after saving it everywhere, so the older copy is still true after an interruption.
   const record = records.findLast(isConfirmed) ?? records[0] ?? known ?? emptyRecord(identity);
 
   const unconfirmed: ChosenRecord["unconfirmed"] = [];

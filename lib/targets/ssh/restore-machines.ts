@@ -15,11 +15,11 @@ import { dataPaths, MACHINE } from "../../rendering/machine-layout";
 import type { Fleet } from "./fleet";
 import type { SshMachines } from "./machines";
 
-/** Restores members over SSH. The record of the restore is part of the cluster's record on every machine. */
+/** Restores a backup on the members' machines over SSH, and saves the restore's progress on each of them. */
 export class SshRestore implements RestoreMachines {
   /**
-   * The machines that were usable when the restore began. The fleet drops former machines when the restore is done, but
-   * one of them may have the last writes.
+   * The machines that were usable when the restore began. This includes machines that the restore removes from the
+   * cluster, because the pre-restore backup may need the database of one of them.
    */
   private readonly hosts: Fleet["hosts"];
 

@@ -22,8 +22,8 @@ import { probeTls } from "../probes/tls-handshake";
 import { readAuthEnabled } from "./authentication";
 
 /**
- * Checks that the client port rejects plain text and clients without a valid certificate. The attempts request only
- * etcd's version.
+ * Checks that each member's client port rejects plain text and clients without a valid certificate. The test
+ * connections change no data.
  */
 export const clientAccess: Check = {
   id: "client-access",

@@ -41,7 +41,7 @@ interface AuthenticationState {
   readonly status: StatusAnswer;
   /** Whether authentication is enabled; `undefined` if the member does not respond. */
   readonly enabled?: Answer<boolean>;
-  /** Whether the user has the access that the checks need; `undefined` if that was not checked. */
+  /** The result of testing whether the etcd user may read and write the test keys; `undefined` if not tested. */
   readonly allowed?: Answer<void> | undefined;
 }
 
@@ -77,8 +77,8 @@ export const authentication: Check = {
 };
 
 /**
- * Checks that authentication is enabled or disabled as the definition says. This check is separate from
- * {@link authentication}, which always runs: a difference must not block `defrag`.
+ * Checks that etcd authentication is enabled or disabled as the definition says. It is not part of the mandatory
+ * {@link authentication} check, because a mismatch would then block maintenance such as `defrag`.
  */
 export const authSetting: Check = {
   id: "auth-setting",
@@ -122,13 +122,13 @@ const problemsOf = (...answers: (Answer<unknown> | undefined)[]) =>
   answers.flatMap((answer) => (answer?.ok === false ? [answer.problem] : []));
 
 /**
- * Returns the finding for a failed request of a security check: skipped for a learner, otherwise unfinished. Learners
- * reject most requests, and have the users of the other members.
+ * Converts a failed request of a security check to a "could not be checked" finding. A learner is simply skipped: it
+ * rejects most requests by design, and has the same users as the voting members.
  */
 export const unanswered = ({ kind, message }: EndpointProblem): Finding =>
   kind === "learner" ? skipped(message) : unfinished(message);
 
-/** Findings for members that could not be checked. */
+/** Returns a `skipped` finding if the member's authentication could not be checked, for example after a timeout. */
 function skippedFindings({ member: { endpoint }, enabled, allowed }: AuthenticationState): Finding[] {
   if (enabled === undefined) return [{ ...noResponse, endpoint }];
   const problem = problemsOf(enabled, allowed).find(({ kind }) => !isAboutUser(kind));
@@ -173,13 +173,13 @@ function findingIfDisabled({ userName }: CheckContext): Finding {
   );
 }
 
-/** The user whose permissions apply. */
+/** Returns the etcd user that requests run as: the login name, or else the client certificate's common name. */
 const effectiveUser = ({ userName, tls }: CheckContext): string | undefined => userName ?? commonNameOf(tls);
 
 const userLabel = (context: CheckContext): string =>
   effectiveUser(context) ?? "the user of the client certificate";
 
-/** Why the user does not have the access that the checks need. */
+/** Returns a failure if this member rejects the etcd user's login, or denies a permission that `verify` needs. */
 function accessFailure(
   context: CheckContext,
   { member, status, allowed }: AuthenticationState,
@@ -207,8 +207,9 @@ function accessFailure(
 }
 
 /**
- * Returns advice for granting the user access to the keys that `verify` writes. The user cannot grant that access. With
- * `auth: true`, the operator can, and root may have no password.
+ * Returns advice with the `grant` command that gives the etcd user access to the test keys of `verify`. The command
+ * needs an administrator. It logs in as root, or with the operator certificate if the definition has `auth: true`,
+ * because root may then have no password.
  */
 function grantRemedy(context: CheckContext): string {
   const { expectation } = context;
@@ -218,7 +219,10 @@ function grantRemedy(context: CheckContext): string {
     : `With root's password in ETCDCTL_PASSWORD, run \`${commandFor("grant", { user: "root" })} ${args}\`.`;
 }
 
-/** Returns why members deny the user access. A reason that all responding members share becomes one finding. */
+/**
+ * Returns a failure for each member that denies the etcd user access. If all responding members give the same reason,
+ * returns a single failure for the whole cluster.
+ */
 function accessFailures(context: CheckContext, all: readonly AuthenticationState[]): Finding[] {
   const members = all.filter(({ enabled }) => enabled !== undefined);
   const found = members.flatMap((member) => accessFailure(context, member) ?? []);
@@ -252,7 +256,7 @@ async function differingRevisions(
   ];
 }
 
-/** Groups the members' labels by their auth revision, which etcd reports since 3.4.8. */
+/** Groups member names by the auth revision in their metrics. Omits members without that metric (before 3.4.8). */
 function labelsByAuthRevision(
   members: readonly CheckedMember[],
   answers: readonly Answer<Metrics>[],
@@ -272,8 +276,7 @@ function knownIssues(members: readonly AuthenticationState[]): Finding[] {
 }
 
 /**
- * Whether authentication is enabled at this member. The requests do not contain the user, so that a wrong password does
- * not matter.
+ * Whether authentication is enabled on this member. The user's password is not sent, so this works even if it is wrong.
  *
  * @param options.isLinearizable waits until the member is up to date
  * @throws EndpointProblem
@@ -310,8 +313,8 @@ export async function readAuthEnabled(
 }
 
 /**
- * Whether all members are known to run 3.5 or later, so that `AuthStatus` is safe to call. The request goes through the
- * Raft log, where it makes members before 3.5 panic, even those that are down now.
+ * Whether all members are known to run 3.5 or later, so that etcd's `AuthStatus` RPC is safe to call. The RPC is
+ * written to the Raft log, and an older member panics when it applies that entry, even if it was down during the call.
  */
 async function allSupportAuthStatus({ facts, expectation }: CheckContext): Promise<boolean> {
   // The member lists do not include joining members, so their versions are unknown.
@@ -330,9 +333,9 @@ async function allSupportAuthStatus({ facts, expectation }: CheckContext): Promi
 }
 
 /**
- * Checks that the user can read, write and delete keys with this prefix, without changing anything.
+ * Checks that the etcd user may read, write and delete keys under `context.keyPrefix`, without changing any data.
  *
- * @throws EndpointProblem if not
+ * @throws EndpointProblem if access is denied or the request fails
  */
 async function requireAccess(client: CheckedMember["client"], context: CheckContext): Promise<void> {
   const { key, range_end } = prefixRange(context.keyPrefix);

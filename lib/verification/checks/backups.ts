@@ -16,13 +16,13 @@ import { processAgeMs } from "../probes/metrics";
 
 const HOUR_MS = 3_600_000;
 /**
- * The age at which the latest hourly backup causes a warning. Members take turns, so each member that is down can leave
- * a gap of an hour.
+ * The age at which the latest hourly backup causes a warning. It allows for one missed hour: members take turns at
+ * backups, so a member that is down can miss its turn.
  */
 const WARN_AFTER_MS = 2 * HOUR_MS;
 const FAIL_AFTER_MS = 4 * HOUR_MS;
 
-/** Checks the backups that cdktf-etcd manages. */
+/** Checks that the latest backup is intact and, if backups are hourly, recent. */
 export const latestBackup: Check = {
   id: "snapshot-age",
   title: "latest backup",

@@ -94,7 +94,7 @@ async function gatewayFault(
   );
 }
 
-/** Warns if our client certificate expires soon. When it does, all members refuse it at once. */
+/** Warns if the client certificate that we connect with expires soon. Once it expires, all members reject it. */
 function checkClientCertificateExpiry({ tls, expectation }: CheckContext, now = new Date()): Finding[] {
   const [certificate] = certificatesIn(tls?.cert);
   if (certificate === undefined || !expiresSoon(certificate, now)) return [];
@@ -138,12 +138,15 @@ function checkPeerCertificate(
 }
 
 interface CertificateRules extends Requirements {
-  /** Beginning of each reason, with a space at its end; may be empty. */
+  /** A prefix for messages that identifies the certificate, such as a peer URL and a space; may be empty. */
   readonly subject: string;
   readonly remedies?: CertificateRemedies | undefined;
 }
 
-/** All faults of a server's certificate, or one finding that there are none. */
+/**
+ * Checks the certificate that a server sent in a TLS handshake. Returns one failure per fault. A valid certificate
+ * passes, or gets a warning if it expires soon.
+ */
 export function checkCertificate(
   handshake: Pick<TlsHandshake, "chain" | "chainError" | "error">,
   { subject, ...requirements }: CertificateRules,

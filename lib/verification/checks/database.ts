@@ -15,13 +15,13 @@ import {
 } from "../check";
 
 /**
- * The share of the quota at which the check warns. This is OpenShift's limit: etcdDatabaseQuotaLowSpace in
- * https://github.com/openshift/cluster-etcd-operator/blob/master/jsonnet/custom.libsonnet
+ * The fraction of the storage quota at which the database size causes a warning. This is OpenShift's limit:
+ * etcdDatabaseQuotaLowSpace in https://github.com/openshift/cluster-etcd-operator/blob/master/jsonnet/custom.libsonnet
  */
 const warnAt = 0.75;
 /**
- * The share of the quota above which the check fails. This is etcd's limit for a critical alert:
- * etcdBackendQuotaLowSpace in https://github.com/etcd-io/etcd/blob/main/contrib/mixin/mixin.libsonnet
+ * The fraction of the storage quota above which the database size check fails. This is etcd's limit for a critical
+ * alert: etcdBackendQuotaLowSpace in https://github.com/etcd-io/etcd/blob/main/contrib/mixin/mixin.libsonnet
  */
 const failAbove = 0.95;
 
@@ -35,8 +35,8 @@ const raiseQuotaRemedy = (): string =>
     : "raise etcd's --quota-backend-bytes (recommended maximum: 8 GiB)";
 
 /**
- * Returns the quoted command that compacts up to a revision. It sets a timeout, because a long history takes more than
- * etcdctl's default of 5 s.
+ * Returns the `etcdctl compact` command for a revision, in backticks for use in a message. It sets a timeout, because
+ * compacting a long history takes more than etcdctl's default of 5 s.
  */
 const compactCommand = (revision: bigint): string =>
   quotedCommand(`etcdctl compact ${revision} --physical --command-timeout=10m`);
@@ -74,7 +74,10 @@ export function checkSize(dbSizeBytes: number, quotaBytes: number | undefined, r
   return passed(reason);
 }
 
-/** The worst case among the members' databases: the largest sizes and the smallest quota, with the latest revisions. */
+/**
+ * The database figures used to choose the advice for a NOSPACE alarm. They are combined across all members: the largest
+ * sizes, the smallest quota and the latest revisions.
+ */
 export interface FullDatabase {
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
@@ -86,9 +89,9 @@ export interface FullDatabase {
 }
 
 /**
- * Returns the remaining steps to recover from the alarm NOSPACE:
- * https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota. The quota applies to the allocated size, which only
- * shrinks when a member is defragmented.
+ * Returns advice for recovering from a NOSPACE alarm: compact, defragment and disarm, omitting steps that are no longer
+ * needed. Compacting alone is not enough, because the quota applies to the file size, which only defragmenting reduces:
+ * https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota
  */
 export function freeSpaceRemedy(database: FullDatabase): string {
   const { dbSizeBytes, dbSizeInUseBytes, quotaBytes, revision, compactRevision } = database;
@@ -105,8 +108,9 @@ export function freeSpaceRemedy(database: FullDatabase): string {
 }
 
 /**
- * The free share and the database size from which fragmentation causes a warning. These are OpenShift's limits for
- * automatic defragmentation: `maxFragmentedPercentage` and `minDefragBytes` (in MiB) in
+ * The percentage of unused space in a database file at which fragmentation causes a warning. Files smaller than
+ * `smallestDbSizeBytes` are exempt. Both values are OpenShift's limits for automatic defragmentation:
+ * `maxFragmentedPercentage` and `minDefragBytes` (in MiB) in
  * https://github.com/openshift/cluster-etcd-operator/blob/master/pkg/operator/defragcontroller/defragcontroller.go
  */
 const warnAtFreePercent = 45;

@@ -24,20 +24,20 @@ type Write = (typeof writes)[number];
 
 const QUANTILE = 0.99;
 /**
- * The number of samples needed to judge a disk. With fewer, the 99th percentile is the slowest one, which may be a
- * single hiccup during the start.
+ * The minimum number of latency samples needed to judge a disk. With fewer, the 99th percentile is just the slowest
+ * sample, which may be an outlier from startup.
  */
 const MIN_OBSERVATIONS = 100;
 /**
- * The duration above which a write counts as a stall: etcd's default election timeout. A few such writes cause
- * elections, but do not change the 99th percentile.
+ * The duration above which a disk write counts as a stall: etcd's default election timeout. Stalls are counted
+ * separately, because a few of them can cause elections without affecting the 99th percentile.
  */
 const STALL_SECONDS = 1;
 
 /**
- * Checks the 99th percentiles of each member's WAL fsync and backend commit durations. A slow disk is only a warning:
- * if it affects the cluster, other checks time out. The histograms start with the process, so a disk that became slow
- * just now is not noticed. The Prometheus alerts cover that case.
+ * Warns if the 99th percentile of a member's WAL fsync or backend commit duration is too high. It never fails, because
+ * a disk slow enough to harm the cluster makes other checks time out. The figures cover etcd's whole uptime, so a
+ * recent slowdown is missed; the Prometheus alerts detect that.
  */
 export const diskLatency: Check = {
   id: "disk-latency",

@@ -21,19 +21,22 @@ import {
   type Finding,
 } from "../check";
 
-/** The largest number of users that the check reviews. etcd writes each request for a user to its log. */
+/**
+ * The maximum number of etcd users for which the `full-access` check runs. It sends a request per user, and etcd logs
+ * each request.
+ */
 const MAX_USERS = 200;
 const SKIP = "--skip full-access";
 
 /**
- * Users that may have the role root if they have no password, because Kubernetes needs that role. Without a password,
- * only a certificate with this name logs in as such a user.
+ * The etcd users of Kubernetes, which need the root role. They are not reported as unexpected administrators as long as
+ * they have no password, and so can log in only with a client certificate.
  */
 const KUBERNETES_USERS = ["kube-apiserver", "k3s"];
 
 /**
- * Warns about unexpected users with full access, and about members that lack their own user. A client that had access
- * before authentication was enabled could have created a user for later.
+ * Warns about unexpected etcd users with full access, such as a back door created before authentication was enabled.
+ * Also warns if a member lacks the etcd user with which it takes backups and joins the cluster.
  */
 export const fullAccess: Check = {
   id: "full-access",
@@ -61,7 +64,10 @@ export const fullAccess: Check = {
   }),
 };
 
-/** Compares the users that have full access with those that should have it. */
+/**
+ * Compares the etcd users that have full access (`found`) with those that should have it. Returns warnings for
+ * unexpected users, and for members that lack their own etcd user.
+ */
 async function reviewUsers(
   found: readonly FullAccess[],
   member: MemberClient,
@@ -102,8 +108,8 @@ function unexpectedUsers(others: readonly FullAccess[], expected: readonly strin
 }
 
 /**
- * Returns the users in `names` that lack the role root or have a password. Returns none if authentication is disabled,
- * because the users are not needed then.
+ * Returns the users in `names` that are not certificate-only administrators: they lack the root role, or have a
+ * password. Returns an empty list if authentication is disabled, because users have no effect then.
  */
 async function invalidRootUsers(
   member: MemberClient,

@@ -21,8 +21,9 @@ const OR_SKIP = "To leave the gateway unchecked, use --skip gateway-access.";
 const RISK = "a client certificate without a common name gets the permissions of the member's user";
 
 /**
- * Checks that etcd's HTTP gateway does not give clients without a password the permissions of the member's user.
- * Without `--client-cert-file`, which etcd has since 3.5, the gateway logs in with the server certificate.
+ * Checks that clients without a password cannot gain permissions through etcd's HTTP gateway. The gateway connects to
+ * etcd with the member's server certificate, unless `--client-cert-file` (since 3.5) is set. Such requests can
+ * therefore run as the etcd user named in that certificate.
  */
 export const gatewayAccess: Check = {
   id: "gateway-access",

@@ -14,7 +14,7 @@ import {
 const noLeaderRemedy =
   "Start the missing members. A leader needs the votes of more than half of the voting members.";
 
-/** Compares the leaders that the members report. */
+/** Checks that all responding members have a leader, and agree on which member it is. */
 export const oneLeader: Check = {
   id: "one-leader",
   title: "leader",

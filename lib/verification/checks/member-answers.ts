@@ -89,7 +89,7 @@ export const learners: Check = {
   }),
 };
 
-/** etcd's `ErrNoLeader`, which `one-leader` reports. */
+/** The text of etcd's `ErrNoLeader`. The alarm check ignores this error, because the leader check reports it. */
 const NO_LEADER = "etcdserver: no leader";
 
 const ALARM_KINDS = new Map<string, Finding["kind"]>([

@@ -22,8 +22,8 @@ import { groupBy } from "../group-by";
 import type { ExpectedMember } from "../options";
 
 /**
- * The remedy for a member list that differs from the definition. A teammate may have replaced a machine. Then the
- * cluster is right, and must not be changed to match our file.
+ * The advice to show when etcd's member list differs from the definition. It suggests updating the definition rather
+ * than the cluster, because a teammate may have replaced a machine using a newer definition.
  */
 const UPDATE_DEFINITION = "The definition may be out of date: get the latest one, or correct it.";
 
@@ -33,7 +33,10 @@ export const membership: Check = {
   run: async (context) => compareMembership(await context.facts, context.expectation?.members),
 };
 
-/** Compares the definition, if there is one, the member lists and the members' own status. */
+/**
+ * Checks the member list that each endpoint returned against the `expected` members, and returns the findings. Without
+ * `expected`, checks that the lists agree with each other and with the endpoints.
+ */
 export function compareMembership(
   facts: readonly MemberFacts[],
   expected?: readonly ExpectedMember[],
@@ -62,7 +65,10 @@ export function compareMembership(
   return findings.length > 0 ? findings : [passed(`${expected.length} members`)];
 }
 
-/** Reports a cluster in which no member has a name or a peer URL of the definition. */
+/**
+ * Returns a failure if the endpoints belong to the wrong cluster: no member in etcd's member lists matches an expected
+ * member by name or peer URL.
+ */
 function foreignCluster(
   expected: readonly ExpectedMember[],
   views: readonly MemberView[],
@@ -79,7 +85,10 @@ function foreignCluster(
   );
 }
 
-/** The differences between one member's list and the definition. */
+/**
+ * Returns a failure for each member that is missing from etcd's member `list`, is not expected in it, has never
+ * started, or has the wrong peer URLs.
+ */
 function differences(
   expected: readonly ExpectedMember[],
   list: readonly ListedMember[],
@@ -141,8 +150,8 @@ function compareMember(
 }
 
 /**
- * Compares the name and the client URLs of the member at an endpoint with the definition. Uses that member's own list,
- * because the lists of the others can be behind after a restart.
+ * Returns a failure if the name or client URLs of the member at an endpoint differ from the definition. Reads them from
+ * the member list that this member returns itself, because its peers can have stale values after it restarts.
  */
 function compareOwnEntry(
   { endpoint, status, memberList }: MemberFacts,
@@ -165,7 +174,10 @@ function compareOwnEntry(
 
 const nameOf = ({ name }: ListedMember): string => (name === "" ? "an unstarted member" : name);
 
-/** Merges the same findings of several members, and names these members if not all agree. */
+/**
+ * Deduplicates the findings from the member lists of several endpoints. If only some endpoints gave rise to a finding,
+ * their names are appended: `(according to etcd-1)`.
+ */
 function mergeViews(views: readonly { endpoint: Endpoint; findings: readonly Finding[] }[]): Finding[] {
   const seen = views.flatMap(({ endpoint, findings }) => findings.map((finding) => ({ endpoint, finding })));
   return [...groupBy(seen, ({ finding }) => finding.reason)].map(([reason, same]) => {
@@ -175,7 +187,10 @@ function mergeViews(views: readonly { endpoint: Endpoint; findings: readonly Fin
   });
 }
 
-/** Without a definition, compares the member lists with each other and with the endpoints. */
+/**
+ * Checks the membership of a cluster that has no definition. Reports member lists that disagree, and members that were
+ * removed, have never started, or are not among the checked endpoints.
+ */
 function compareViews(views: readonly MemberView[], facts: readonly MemberFacts[]): Finding[] {
   const removed = removedMembers(views);
   const others = views.filter(({ endpoint }) => !removed.some((finding) => finding.endpoint === endpoint));
@@ -219,7 +234,7 @@ function neverStarted({ id, peerUrls, isLearner }: ListedMember): Finding {
   };
 }
 
-/** Reports members without an endpoint. `member-answers` reports members that do not respond. */
+/** Warns about members in etcd's member list that were not checked, because no given endpoint belongs to them. */
 function uncheckedMembers(members: readonly ListedMember[], facts: readonly MemberFacts[]): Finding[] {
   const answered = new Set(facts.flatMap(({ status }) => (status.ok ? [status.value.memberId] : [])));
   const silent = facts.filter(({ status }) => !status.ok).map(({ endpoint }) => endpoint.url);
@@ -251,14 +266,14 @@ interface MemberView {
   readonly list: readonly ListedMember[];
 }
 
-/** The lists of all members that returned one. */
+/** Returns etcd's member list as each endpoint sees it. Omits endpoints that did not return the list. */
 function memberViews(facts: readonly MemberFacts[]): MemberView[] {
   return facts.flatMap(({ endpoint, status, memberList }) =>
     memberList.ok ? [{ endpoint, status: status.ok ? status.value : undefined, list: memberList.value }] : [],
   );
 }
 
-/** The members of all lists, each once. */
+/** Returns the union of the member lists that the endpoints returned, deduplicated by member ID. */
 function listedMembers(views: readonly MemberView[]): ListedMember[] {
   return [...new Map(views.flatMap(({ list }) => list).map((member) => [member.id, member])).values()];
 }
@@ -267,8 +282,9 @@ const progressOf = (status: MemberView["status"]): bigint =>
   status?.raftAppliedIndex ?? status?.raftIndex ?? 0n;
 
 /**
- * Reports members that respond but were removed, and may not know it. Lists of members that are behind in the log do
- * not count: they may be from before the member was added.
+ * Returns a failure for each member that still responds although it was removed from the cluster. A member counts as
+ * removed if it is missing from its own member list, or from that of a member further ahead in the Raft log. An older
+ * list could date from before the member was added.
  */
 function removedMembers(views: readonly MemberView[]): Finding[] {
   return views.flatMap((view): Finding[] => {

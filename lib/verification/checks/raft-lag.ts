@@ -18,8 +18,9 @@ import {
  */
 const failFromEntries = 5000n;
 /**
- * The minimum time that a member gets to catch up. A follower receives the commit index with the next heartbeat, after
- * at most 100 ms, and starts an election after 1 s without one: https://etcd.io/docs/v3.5/tuning/#time-parameters
+ * The minimum time that a lagging member gets to catch up before it is reported. This is etcd's default election
+ * timeout, within which a healthy follower receives the commit index in a heartbeat (sent every 100 ms):
+ * https://etcd.io/docs/v3.5/tuning/#time-parameters
  */
 const minWaitMs = 1000;
 const pollIntervalMs = 100;
@@ -43,7 +44,10 @@ export const raftLag: Check = {
   },
 };
 
-/** Polls a member that lags behind until it has caught up or the time is up. */
+/**
+ * Polls a member until it has applied the Raft index `committed` or the wait times out. Returns a finding about its
+ * remaining lag.
+ */
 async function waitForCatchUp(
   { callTimeoutMs, signal }: CheckContext,
   { client }: CheckedMember,

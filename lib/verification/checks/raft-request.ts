@@ -3,9 +3,9 @@ import { passThroughRaft } from "../../client/member-status";
 import { checkEach, failed, passed, skipped, type Check } from "../check";
 
 /**
- * Checks that each voting member completes a request through Raft. Changes to the cluster wait for this, because a
- * member whose disk hangs still returns its status. `verify` has `write-read` instead, which does not work during
- * alarms.
+ * Checks that each voting member completes a request through Raft. This detects a member whose disk hangs, which still
+ * answers status requests. Commands that change the cluster use this check instead of a test write, because it works
+ * even while an etcd alarm blocks writes.
  */
 export const raftRequest: Check = {
   id: "raft-request",

@@ -72,7 +72,7 @@ function adviceToInstall(pinned: string, version: string, oldest: string | undef
   return `${firstUpgrade(oldest, pinned)}${advice}`;
 }
 
-/** Members with the same version. */
+/** An etcd version, and the names of the members that run it. */
 interface Running extends ReportedVersion {
   /** The version as the members report it. */
   readonly text: string;
@@ -122,7 +122,7 @@ function unfinishedDowngrade(members: readonly { readonly status: MemberStatus }
   );
 }
 
-/** Reports mixed, unsupported, unsafe and pre-release versions among those that are running. Sends no request. */
+/** Checks the etcd versions that the members run, and reports mixed, unsupported, unsafe and pre-release versions. */
 export function checkReleases(running: readonly Running[], isPinned: boolean): Finding[] {
   const findings = [
     ...mixedReleases(running, isPinned),
@@ -200,7 +200,7 @@ const PERMISSION_BYPASS = [
   { from: "3.7.0", fixedIn: "3.7.1" },
 ];
 
-/** Warns about a version that does not enforce all permissions. This only matters with authentication. */
+/** Returns a warning if the etcd version in `text` has a known vulnerability that lets users bypass permissions. */
 export function permissionBypass(text: string): Finding[] {
   const version = parseVersion(text);
   if (version === undefined) return [];
@@ -231,7 +231,7 @@ export function endOfSupport(
   };
 }
 
-/** How to upgrade to the next supported minor version. */
+/** Returns advice for upgrading from this etcd version to the next minor version that cdktf-etcd knows. */
 export function upgradePath(version: string): string {
   const target = RELEASE_LINES.find((line) => compareReleases(minorVersion(version), line) < 0);
   if (target === undefined) return UPGRADE_RULES;

@@ -127,7 +127,8 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
  * Returns advice for repairing a cluster whose members have different data.
  *
  * @param hasMajority whether most members have the same data; `undefined` if that is unknown
- * @param toRoll a member whose data differs, if an `up` without changes would not compare it
+ * @param toRoll the name of a member whose data differs. Pass it if the database is too large for `up` to compare the
+ * data routinely: the advice is then to run `roll` on that member instead of `up`.
  */
 export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string {
   // Without a definition, `up` and `restore` would change a different cluster.
@@ -145,8 +146,8 @@ export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string
 /**
  * Returns the advice to restore a backup, for a cluster in which no majority has the same data.
  *
- * @param isCostly whether the database is too large for backups to compare the members' data, so that a regular backup
- * could contain the damage
+ * @param isCostly whether the database is too large to hash routinely. Backups then skip their consistency check, so
+ * the advice warns that recent backups may be corrupt too.
  */
 export const noMajorityRemedy = (isCostly: boolean): string =>
   isCostly

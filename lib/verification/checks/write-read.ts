@@ -15,7 +15,7 @@ import {
   type Finding,
 } from "../check";
 
-/** A key that was written through a member. */
+/** A test key that was written successfully, with the client and cluster ID of the member that accepted it. */
 interface Written {
   readonly client: MemberClient;
   readonly clusterId: string;
@@ -23,9 +23,9 @@ interface Written {
 }
 
 /**
- * Checks that writes, watches and reads work through every voting member. Each member writes a key with a lease, and
- * reports it to a watch. Then each member reads all keys. The reads are linearizable, so that a member that lags behind
- * does not return old data.
+ * Checks that writes, watches and reads work on every voting member. Writes one temporary key through each member and
+ * waits for its watch event, then reads all of these keys from each member. The reads are linearizable, so that a
+ * lagging member does not return old data.
  */
 export const writeRead: Check = {
   id: "write-read",
@@ -50,9 +50,9 @@ export const writeRead: Check = {
 };
 
 /**
- * Writes the key when the member has confirmed a watch for it, and waits for the event.
+ * Tests a member by watching `key`, writing it, and waiting for the watch event.
  *
- * @returns what failed; `undefined` if nothing did
+ * @returns a finding if the write or the watch failed; otherwise `undefined`
  */
 async function writeAndWatch(
   { keys, callTimeoutMs }: CheckContext,

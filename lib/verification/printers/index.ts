@@ -3,7 +3,7 @@ import { renderJson } from "./json";
 import { renderPrometheus } from "./prometheus";
 import { renderTable } from "./table";
 
-/** Formats of a report. */
+/** The output formats of a verification report. */
 export const formats = ["table", "json", "prometheus"] as const;
 
 export type Format = (typeof formats)[number];

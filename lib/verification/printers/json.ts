@@ -17,7 +17,7 @@ export function renderJson(report: VerificationReport): string {
   return stringify(reportJson(report));
 }
 
-/** Formats only the status rows, as JSON. */
+/** Formats the status of each endpoint as JSON. */
 export function renderStatusJson(endpoints: readonly EndpointStatus[]): string {
   return stringify({ schemaVersion: jsonSchemaVersion, endpoints: endpoints.map(endpointJson) });
 }

@@ -5,7 +5,7 @@ import type { VerificationReport } from "../report";
 import { worstOutcome } from "./summary";
 
 interface Metric {
-  /** The name without the prefix `cdktf_etcd_verify_`. Any unit in it is one of Prometheus' base units. */
+  /** The metric's name without the prefix `cdktf_etcd_verify_`, in base units, such as `duration_seconds`. */
   readonly name: string;
   readonly help: string;
   readonly samples: readonly Sample[];
@@ -26,8 +26,9 @@ type Labels = Readonly<Record<string, string | undefined>>;
 const outcomeCodes: Readonly<Record<Outcome, number>> = { passed: 0, warned: 1, failed: 2, skipped: 3 };
 
 /**
- * Metrics in Prometheus' text format, for node_exporter's textfile collector, which does not accept timestamps.
- * Therefore the time of the verification is a metric. Write the file in one step, by renaming it.
+ * Renders a verification report as Prometheus metrics for node_exporter's textfile collector. The collector rejects
+ * timestamps on samples, so the time of the verification is a metric of its own. Callers should write the text to a
+ * temporary file and rename it, so that the collector never reads a partial file.
  *
  * @see https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format
  * @see https://github.com/prometheus/node_exporter#textfile-collector
@@ -108,7 +109,10 @@ function metricsOf(report: VerificationReport): Metric[] {
   ];
 }
 
-/** One sample for each member and check, with the worst outcome: two samples with the same labels would be invalid. */
+/**
+ * Converts the results of a check to Prometheus samples, one per member (or for the whole cluster). Several results for
+ * the same member are reduced to the worst outcome, because samples with identical labels are invalid.
+ */
 function outcomeSamples({ id, results }: VerificationReport["checks"][number]): Sample[] {
   const groups = groupBy(results, ({ member, endpoint }) => JSON.stringify([member, endpoint]));
   return [...groups.values()].map((same) => ({

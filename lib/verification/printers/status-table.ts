@@ -22,7 +22,7 @@ export function renderStatusTable(
   return [renderMembers(endpoints), ...(lines.length === 0 ? [] : ["", ...lines])].join("\n");
 }
 
-/** Renders the status table without the errors, which `verify` reports as failed checks. */
+/** Renders a table with each member's endpoint, version, database size, role and Raft position. Omits errors. */
 export function renderMembers(endpoints: readonly EndpointStatus[]): string {
   return renderColumns(HEADERS, endpoints.map(cells));
 }

@@ -13,7 +13,7 @@ export function verdictOf({ verdict, clusterName, location = "" }: VerificationR
   }[verdict];
 }
 
-/** The checks with these outcomes, in the order of the outcomes. */
+/** Returns the checks that have one of the given `outcomes`, sorted by the position of their outcome in that list. */
 export function checksWith(checks: readonly CheckReport[], ...outcomes: readonly Outcome[]): CheckReport[] {
   return outcomes.flatMap((selected) => checks.filter(({ outcome }) => outcome === selected));
 }
@@ -49,7 +49,7 @@ export function worstOutcome(outcomes: Iterable<Outcome>): Outcome {
   return worstFirst.find((outcome) => given.has(outcome)) ?? "skipped";
 }
 
-/** The same result for one or more members. */
+/** A check's message and advice, with the members that they apply to, so that identical results are printed once. */
 export interface ResultGroup {
   /**
    * The affected members: `etcd-1 (http://…)` or `etcd-1, etcd-2 and etcd-3`; `undefined` for the cluster as a whole.
@@ -68,7 +68,10 @@ export function groupResults(results: readonly CheckResult[]): ResultGroup[] {
   });
 }
 
-/** The skipped results of all checks, grouped so that each member that does not respond is named once. */
+/**
+ * Groups the skipped results of all checks by member and reason, each group with the IDs of its checks. An unresponsive
+ * member is thus reported once instead of once per check.
+ */
 export function groupSkipped(
   checks: readonly { readonly id: string; readonly results: readonly CheckResult[] }[],
 ): { readonly subject: string | undefined; readonly reason: string; readonly checkIds: readonly string[] }[] {

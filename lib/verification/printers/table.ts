@@ -11,8 +11,8 @@ import { wrap, type Span } from "./text";
 const DEFAULT_COLUMNS = 100;
 
 /**
- * The default output of `verify`: the members, the problems with their remedies, and the verdict, which comes last
- * because a terminal shows the end.
+ * Renders a verification report as text: a table of members, the problems with their remedies, and whether the cluster
+ * is healthy. By default that verdict comes last, where it stays visible in a terminal.
  */
 export function renderTable(
   report: VerificationReport,
@@ -45,8 +45,9 @@ export function renderTable(
 }
 
 /**
- * Returns the entries to list as passed: normally the check itself, if it passed. A check with measurements has one
- * entry for each measurement instead, even if a different member has a problem.
+ * Returns the entries that a check adds to the verbose report's list of passed checks. Most checks add one entry if
+ * they passed, and none otherwise. A check that measures values, such as disk latency, adds one entry for each
+ * measurement that passed, whatever its overall outcome.
  */
 function passedParts(check: CheckReport): CheckReport[] {
   const measurements = check.results.filter(({ kind }) => kind === "measurement");
@@ -140,7 +141,10 @@ class ReportLines {
   }
 }
 
-/** The reason that all members share. If their reasons differ, only a skipped check lists them. */
+/**
+ * Returns the text to print after the title of a passed or skipped check: the message that all its results share. If
+ * the messages differ, returns them joined for a skipped check, and `undefined` for a passed check.
+ */
 function shownReason({ outcome, results }: CheckReport): string | undefined {
   const groups = groupResults(results.filter((result) => result.outcome === outcome));
   const [group] = groups;

@@ -7,17 +7,17 @@ export interface Span {
 interface WrapOptions {
   /** The maximum width of a line; `Infinity` turns wrapping off. */
   readonly columns: number;
-  /** Start of the first line. */
+  /** The prefix of the first line, such as indentation or a check mark. */
   readonly first: string;
-  /** Width of `first` without escape sequences for colors. @default - its length */
+  /** The visible width of the first line's prefix (`first`), without ANSI color codes. @default - its length */
   readonly width?: number | undefined;
-  /** Indentation of the other lines. */
+  /** The number of spaces by which every line after the first is indented. */
   readonly hanging: number;
 }
 
 /**
- * Matches a word, which wrapping never splits. A command in backticks is one word. So is `a ::b`: GitHub Actions runs
- * lines that start with `::`.
+ * Matches a piece of text that line wrapping must not split: a word, or a command in backticks. A word that starts with
+ * `::` stays attached to the previous word, because GitHub Actions treats a line that starts with `::` as a command.
  */
 const WORD = /(?:`[^`]*`| +(?=::)|[^ ])+/g;
 

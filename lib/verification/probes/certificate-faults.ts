@@ -60,10 +60,10 @@ export function serverCertificateFaults(
 }
 
 /**
- * Why a server rejected a client certificate, from its TLS alert or else from the certificate: etcd 3.4 always sends
- * the alert `bad certificate`.
+ * Explains why a server rejected our client certificate, and how to fix it. Inspects the certificate as well as the
+ * server's TLS alert, because etcd 3.4 sends `bad certificate` whatever the cause.
  *
- * @param alert Node's code of the server's alert
+ * @param alert Node's error code for the server's TLS alert
  */
 export function clientCertificateFault(
   alert: string | undefined,

@@ -18,14 +18,14 @@ import { httpGet } from "./member-http";
 import { probeEndpoint, type EndpointProbe, type ProbeOptions } from "./ports";
 
 interface AskStatusOptions extends ProbeOptions {
-  /** The peer URLs of this member that are known when it is probed. */
+  /** Returns the member's peer URLs as far as they are known, to inspect its peer certificate if it hangs. */
   readonly peerUrls: () => readonly string[];
   readonly remedies: CertificateRemedies | undefined;
 }
 
 /**
- * Requests the status. If the endpoint does not respond soon, it is probed at the same time, so that finding the cause
- * takes no extra time.
+ * Requests a member's status. On failure, returns the cause, diagnosed with TLS and plain-text test connections where
+ * needed. These tests start once half of the timeout has passed, so that diagnosing a timeout takes no extra time.
  */
 export async function askStatus(
   member: MemberClient,
@@ -51,8 +51,8 @@ export async function askStatus(
 }
 
 /**
- * Returns a more specific problem if an endpoint that does not seem to be etcd is its metrics port. On
- * `--listen-metrics-urls`, etcd only serves /metrics and /health, which fails for an unhealthy member.
+ * Detects an endpoint that mistakenly points to etcd's metrics port (`--listen-metrics-urls`), and returns an error
+ * that says so; otherwise `undefined`. Tests /metrics rather than /health, which fails on an unhealthy member.
  */
 async function metricsPortProblem(evidence: Evidence): Promise<EndpointProblem | undefined> {
   const { problem, endpoint, tls, callTimeoutMs } = evidence;
@@ -69,7 +69,7 @@ async function metricsPortProblem(evidence: Evidence): Promise<EndpointProblem |
   });
 }
 
-/** Connection errors whose cause a probe would not find. The same applies to the next two lists. */
+/** Connection errors that already name their cause, so that no test connections are needed to diagnose them. */
 const connectionProblems: readonly ProblemKind[] = ["refused", "unknown-host", "no-route"];
 const authProblems: readonly ProblemKind[] = [
   "user-required",
@@ -84,15 +84,15 @@ function needsProbe({ kind }: EndpointProblem): boolean {
   return ![...connectionProblems, ...authProblems, ...clusterProblems].includes(kind);
 }
 
-/** What is known about a failed call. */
+/** The inputs for diagnosing a failed status request: its error, and the results of test connections. */
 interface Evidence extends AskStatusOptions {
-  /** The error of the client. */
+  /** The error with which the status request failed. */
   readonly problem: EndpointProblem;
   readonly probe: EndpointProbe;
   readonly endpoint: Endpoint;
 }
 
-/** The cause of a failed call, from the error of the client and from the probe. */
+/** Returns the likely cause of a failed status request, based on its error and on test connections to the port. */
 function diagnose(evidence: Evidence): EndpointProblem {
   if (!evidence.probe.tls.connected) return diagnoseConnection(evidence);
   return evidence.endpoint.url.startsWith("https:") ? diagnoseTls(evidence) : diagnosePlainText(evidence);
@@ -197,8 +197,8 @@ const CHECK_SILENT_MEMBER =
   "If other members are down, start them: it may be waiting for a quorum. Otherwise, check its disk, its log and the endpoint, and restart it if it is frozen.";
 
 /**
- * Diagnoses a port that accepts connections, but does not respond. One cause is that the peers reject the member's
- * certificate.
+ * Returns the error for a member that accepts connections but does not respond. If its peer certificate is outside its
+ * validity period or from the wrong CA, the error says so, because that cuts the member off from its peers.
  */
 function diagnoseSilence({ problem, probe, tls, remedies, callTimeoutMs }: Evidence): EndpointProblem {
   const silent = `connects, but no response within ${callTimeoutMs / 1000} s`;

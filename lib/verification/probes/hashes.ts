@@ -8,8 +8,9 @@ import { largestGroup } from "../group-by";
 
 export interface HashOptions {
   /**
-   * Compare databases above 64 MiB even without the alarm CORRUPT. Requests may pause meanwhile.
-   * @default - only if `checks` names `same-data`
+   * Whether to compare the members' data hashes even if a database exceeds 64 MiB, where hashing can pause client
+   * requests. During a CORRUPT alarm, they are compared regardless of size.
+   * @default - true only if the option `checks` explicitly lists `same-data`
    */
   readonly evenIfLarge?: boolean | undefined;
   /** Called with progress messages while the members hash a large database. @default - nothing is reported */
@@ -33,7 +34,8 @@ interface RoundOptions extends HashOptions {
   /** The timeout of one hash request. Large databases get extra time in proportion to their size. */
   readonly callTimeoutMs: number;
   /**
-   * The results of the previous round of hashing. Unchanged revisions show that the cluster is idle.
+   * The members' results from the previous attempt to hash their data. If no revision has changed since, the cluster is
+   * treated as idle, and its latest revision is hashed.
    * @default - none
    */
   readonly previous?: Members;
@@ -50,8 +52,8 @@ export const isLarge = (members: Members): boolean =>
   members.some(({ status }) => (status.dbSizeInUseBytes ?? status.dbSizeBytes) > MAX_HASHED_BYTES);
 
 /**
- * Whether hashing would noticeably pause writes to a large database, and therefore requires `evenIfLarge`. False during
- * the alarm CORRUPT, when etcd rejects writes anyway.
+ * Whether a member's database is so large that hashing it would noticeably pause writes. Always false during a CORRUPT
+ * alarm, when etcd rejects writes anyway.
  */
 export const isCostlyToHash = (members: Members): boolean =>
   isLarge(members) && !members.some(({ status }) => status.alarms.some(({ type }) => type === "CORRUPT"));
@@ -60,7 +62,10 @@ export const isCostlyToHash = (members: Members): boolean =>
 export const lowestRevision = (members: Members): bigint =>
   members.map(({ status }) => status.revision).reduce((lowest, value) => (value < lowest ? value : lowest));
 
-/** Asks each member for its hash at a revision, and keeps the hashes that can be compared with each other. */
+/**
+ * Requests each member's data hash at `revision`, and returns the members with their `hash` or error added. A hash is
+ * left out if it is not comparable with the rest, for example because that member compacted at a different revision.
+ */
 export async function hashRound(members: Members, revision: bigint, options: RoundOptions): Promise<Members> {
   const { previous = [] } = options;
   const revisions = new Set([...previous, ...members].map(({ status }) => status.revision));
@@ -81,7 +86,7 @@ export async function hashRound(members: Members, revision: bigint, options: Rou
   });
 }
 
-/** Whether the member has no history before its revision. */
+/** Whether the member's key history is compacted all the way up to its current revision. */
 async function isCompacted({ client, status }: HashedMember): Promise<boolean> {
   const request = { key: Buffer.from("health"), revision: String(status.revision - 1n), serializable: true };
   const read = await settle(client.call(({ kv }, call) => kv.range(request, call), { needsQuorum: false }));
@@ -116,9 +121,9 @@ async function hashEach(members: Members, revision: bigint, options: RoundOption
 }
 
 /**
- * Lets the member read its database, so that HashKV does not wait for the disk while it blocks writes. Hash reads the
- * same pages in a transaction of its own (`Hash` in server/storage/backend/backend.go). That RPC is meant for tests, so
- * its result and its errors are ignored.
+ * Loads a member's database into the OS page cache, so that a following HashKV request does not wait for the disk while
+ * it blocks writes. Does so by calling etcd's Hash RPC, which reads the same pages in a separate transaction (`Hash` in
+ * server/storage/backend/backend.go). That RPC is meant for tests, so its result and errors are ignored.
  */
 async function fillPageCache(client: MemberClient, call: CallOptions): Promise<void> {
   await settle(
@@ -126,7 +131,7 @@ async function fillPageCache(client: MemberClient, call: CallOptions): Promise<v
   );
 }
 
-/** The hash of all keys of this member at a revision; 0 is the latest one. */
+/** Requests the hash of a member's keys at `revision` (etcd's HashKV RPC). Revision 0 means the latest revision. */
 export async function hashKv(client: MemberClient, revision: bigint, call: CallOptions = {}): Promise<Hash> {
   const { hash, compact_revision, header } = await client.call(
     (etcd, options) => {

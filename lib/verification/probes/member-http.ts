@@ -54,12 +54,13 @@ export async function gatewayStatus(endpoint: Endpoint, options: HttpOptions): P
 }
 
 /**
- * Whether the HTTP gateway runs a request without a password as the member's user. It only does this without the header
- * `Accept`: `AuthInfoFromTLS` in https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/store.go. Authentication
- * must be enabled.
+ * Tests whether etcd's HTTP gateway runs an anonymous request as the etcd user named in the member's own certificate,
+ * which is a privilege escalation. Authentication must be enabled. The test omits the `Accept` header, because only
+ * such requests are affected: `AuthInfoFromTLS` in
+ * https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/store.go
  *
- * @param options with a certificate that has no common name
- * @returns undefined if the response does not show it
+ * @param options must contain a client certificate without a common name
+ * @returns undefined if the test is inconclusive
  */
 export async function gatewayHasUser(endpoint: Endpoint, options: HttpOptions): Promise<boolean | undefined> {
   const answer = await ask(endpoint, "/v3/auth/user/list", options, "{}").catch(() => undefined);
@@ -76,7 +77,7 @@ interface RawAnswer {
 /**
  * Sends an HTTP request to a member, and returns the response whatever its status.
  *
- * @param content the body of a POST request. @default - GET
+ * @param content the body to POST. @default - a GET request is sent
  */
 function ask(endpoint: Endpoint, path: string, options: HttpOptions, content?: string): Promise<RawAnswer> {
   const { url, address, serverName } = endpoint;
@@ -149,8 +150,8 @@ const tooLong = (): EndpointProblem =>
   notServed("the response is too long", `more than ${MAX_ANSWER_BYTES} bytes`);
 
 /**
- * Returns a problem if the error shows that the port does not speak HTTP/1.1. A port that only serves gRPC responds
- * with HTTP/2, which Node's parser rejects. Over TLS, it rejects HTTP/1.1 (ALPN).
+ * Returns a "does not speak HTTP/1.1" problem if a request's error points to a gRPC-only port; otherwise `undefined`.
+ * Such a port either replies in HTTP/2, which Node cannot parse, or refuses HTTP/1.1 in the TLS handshake (ALPN).
  */
 function protocolProblem(error: unknown): EndpointProblem | undefined {
   const { code = "", message } = error as NodeJS.ErrnoException;

@@ -3,7 +3,7 @@ import { httpGet, type HttpOptions } from "./member-http";
 
 interface Sample {
   readonly name: string;
-  /** The label `le`, which only the buckets of a histogram have. */
+  /** The upper bound of a histogram bucket (Prometheus' `le` label); 0 if the sample is not a bucket. */
   readonly upperBound: number;
   readonly value: number;
 }
@@ -20,12 +20,12 @@ export class Metrics {
     this.text = `\n${text}`;
   }
 
-  /** The value of a counter or gauge without labels; `undefined` if this release does not have it. */
+  /** Returns the value of a counter or gauge without labels; `undefined` if the member does not report it. */
   value(name: string): number | undefined {
     return this.family(name)[0]?.value;
   }
 
-  /** Returns the histogram with this name; `undefined` if this release does not have it. */
+  /** Returns the histogram with this name; `undefined` if the member does not report it. */
   histogram(name: string): Histogram | undefined {
     const buckets = this.family(name)
       .filter((sample) => sample.name === `${name}_bucket`)
@@ -34,7 +34,7 @@ export class Metrics {
   }
 
   /**
-   * All samples of one metric. They follow its `# TYPE` line, and the next metric begins with a comment:
+   * Parses all samples of the named metric: the lines between its `# TYPE` line and the next comment line. See
    * https://prometheus.io/docs/instrumenting/exposition_formats/#grouping-and-sorting
    */
   private family(name: string): Sample[] {
@@ -71,7 +71,7 @@ export async function memberMetrics(endpoint: Endpoint, options: HttpOptions): P
 export interface Bucket {
   /** The largest value that this bucket counts; `Infinity` for the last bucket. */
   readonly upperBound: number;
-  /** Number of observations up to this value, including those in smaller buckets. */
+  /** The number of observations up to this bucket's upper bound, including those in smaller buckets. */
   readonly count: number;
 }
 
@@ -86,7 +86,7 @@ export class Histogram {
     return this.buckets.at(-1)?.count ?? 0;
   }
 
-  /** The number of observations that are known to be above a value: those above the bucket that contains it. */
+  /** Counts the observations that are certainly above `value`. The bucket that contains `value` is not counted. */
   countAbove(value: number): number {
     const bucket = this.buckets.find(({ upperBound }) => upperBound >= value);
     return this.count - (bucket?.count ?? this.count);

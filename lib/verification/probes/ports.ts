@@ -17,22 +17,25 @@ export interface ProbeOptions extends HttpOptions {
 }
 
 /**
- * How long a peer port in a private network has to accept a connection. A security group drops the packets, so the
- * wait is usually in vain. A round trip between continents takes about a third of this.
+ * The TCP connect timeout for a peer port in a private network. It is short, because a security group usually blocks
+ * that port, and the whole timeout then elapses. It still allows about three intercontinental round trips.
  */
 const PEER_CONNECT_TIMEOUT_MS = 1000;
 
 /** How an endpoint whose status request failed responds to TLS handshakes and version requests. */
 export interface EndpointProbe {
-  /** The handshake with the client certificate. It also shows whether the port accepts TCP connections. */
+  /** The result of a TLS handshake with our client certificate, including whether a TCP connection was made. */
   readonly tls: TlsHandshake;
   readonly inTheClear: VersionReply;
   readonly overTls: VersionReply;
-  /** The certificates of the peer port; empty for plain text, or if this machine cannot reach it. */
+  /** The certificate chain that the member's peer port sent; empty if that port has no TLS or is unreachable. */
   readonly peerChain: TlsHandshake["chain"];
 }
 
-/** Tries TLS and plain text at an endpoint, and TLS at the peer port. Never rejects. */
+/**
+ * Collects evidence for diagnosing a failed request: connects to the member's client port with and without TLS, and to
+ * its peer port with TLS. Never rejects.
+ */
 export async function probeEndpoint(
   endpoint: Endpoint,
   peerUrls: readonly string[],
@@ -51,14 +54,17 @@ export async function probeEndpoint(
   return { tls, inTheClear, overTls, peerChain: peer?.chain ?? [] };
 }
 
-/** The handshake at a peer port, without a client certificate. */
+/** Attempts a TLS handshake with a member's peer port without a client certificate, and returns the result. */
 function probePeerTls(address: Address, options: ProbeOptions): Promise<TlsHandshake> {
   const { tlsContexts, callTimeoutMs, privateNetwork } = options;
   const connectTimeoutMs = privateNetwork ? PEER_CONNECT_TIMEOUT_MS : callTimeoutMs;
   return probeTls({ address, serverName: address.host }, tlsContexts.peer(), callTimeoutMs, connectTimeoutMs);
 }
 
-/** Why this machine cannot reach a peer URL; `undefined` if it is worth trying. */
+/**
+ * Returns why this machine cannot reach a peer URL, judging by the addresses alone: for example, it is a remote
+ * member's loopback address. Returns `undefined` if the URL may be reachable.
+ */
 function whyUnreachable({ address, serverName }: Endpoint, peerUrl: string): string | undefined {
   if (address.host !== serverName) return "the peer port is not reachable through the tunnel";
   // etcd also accepts Unix sockets and addresses with a zone.
@@ -73,27 +79,30 @@ function whyUnreachable({ address, serverName }: Endpoint, peerUrl: string): str
     : undefined;
 }
 
-/** How a member responds at a peer URL to a client that is not its peer. */
+/** The result of a test connection to one of a member's peer URLs, made without a peer certificate. */
 export interface PeerPort {
   readonly url: string;
-  /** Host that the certificate must be valid for; empty if the port is not reachable from this machine. */
+  /** The peer URL's host, for which its certificate must be valid; empty if no connection was attempted. */
   readonly host: string;
   /** Why the port is not reachable from this machine. */
   readonly unreachableReason: string | undefined;
-  /** The handshake without a client certificate. */
+  /** The result of a TLS handshake with the peer port, made without a client certificate. */
   readonly tls: TlsHandshake;
 }
 
 /** How a peer port responds to wrong certificates and to plain text, which it should reject. */
 interface PeerAnswers {
-  /** The answer to a self-signed client certificate. */
+  /** Whether the peer port accepted or refused a self-signed certificate. */
   readonly toForeign: TlsHandshake["answer"];
-  /** The answer to our client certificate; `undefined` if peers may use the same CA. */
+  /**
+   * Whether the peer port accepted or refused our client certificate. Not tested (`undefined`) if peers and clients may
+   * share a CA.
+   */
   readonly toClient: TlsHandshake["answer"] | undefined;
   readonly inTheClear: VersionReply;
 }
 
-/** The peer URLs of a member, from the definition or its own member list. */
+/** Returns a member's peer URLs from `expectation`, or else from etcd's member list; empty if they are unknown. */
 export async function peerUrlsOf(
   { label }: Endpoint,
   expectation: ClusterExpectation | undefined,
@@ -108,7 +117,10 @@ export async function peerUrlsOf(
   return list.value.find(({ id }) => id === answer.value.memberId)?.peerUrls ?? [];
 }
 
-/** Tries a TLS handshake without a client certificate at a peer URL, unless it is out of reach. Never rejects. */
+/**
+ * Attempts a TLS handshake with a peer URL without a client certificate. Returns the result, or why the URL is
+ * unreachable from this machine. Never rejects.
+ */
 export async function probePeerPort(
   endpoint: Endpoint,
   url: string,
@@ -124,8 +136,9 @@ export async function probePeerPort(
 }
 
 /**
- * Connects to a reachable TLS peer port in ways that it should reject: with a self-signed certificate, in plain text,
- * and with our client certificate if peers have a different CA. etcd logs each of these attempts. Never rejects.
+ * Tests whether a TLS peer port refuses non-peers, and returns the result of each attempt. Connects with a self-signed
+ * certificate, in plain text, and with our client certificate unless the peer CA may have signed it. etcd logs each
+ * attempt. Never throws.
  */
 export async function tryAsPeer({ url, host }: PeerPort, options: ProbeOptions): Promise<PeerAnswers> {
   const { tlsContexts, callTimeoutMs } = options;
@@ -140,7 +153,10 @@ export async function tryAsPeer({ url, host }: PeerPort, options: ProbeOptions):
   return { toForeign, toClient, inTheClear };
 }
 
-/** Whether peers should reject our client certificate. If the peer CA is not known, one CA may sign both. */
+/**
+ * Whether peer ports should reject our client certificate, because the peer CA did not sign it. False if the peer CA is
+ * unknown, because clients and peers might then share a CA.
+ */
 function isForClientsOnly({ cert, peerCa }: TlsOptions = {}): boolean {
   return (
     cert !== undefined && peerCa !== undefined && !isSignedByAny(certificatesIn(cert), certificatesIn(peerCa))

@@ -10,13 +10,13 @@ import {
 import { secureContextOf, type Endpoint, type TlsOptions } from "../../client";
 import { watchForRejection } from "../../common/version-probe";
 
-/** The result of a TLS handshake, in which any certificate of the server is accepted. */
+/** The result of a diagnostic TLS handshake, which continues even if the server's certificate is invalid. */
 export interface TlsHandshake {
-  /** Whether there was a TCP connection, which the kernel also accepts for a frozen process. */
+  /** Whether a TCP connection was established. This can be true even if the server process is frozen. */
   readonly connected: boolean;
   /** The server's certificate, followed by the known issuers; empty if it sent none. */
   readonly chain: readonly X509Certificate[];
-  /** OpenSSL's code if the chain is invalid; also `undefined` if the handshake failed before the check. */
+  /** OpenSSL's error code for an invalid server certificate chain; `undefined` if it is valid or was not checked. */
   readonly chainError: string | undefined;
   /**
    * Whether the server accepted the connection with the client certificate that we sent, if any. `refused`: it sent an
@@ -36,9 +36,9 @@ export const NO_HANDSHAKE: TlsHandshake = {
 };
 
 /**
- * Does a TLS handshake and waits until the server accepts or rejects the client certificate. In TLS 1.3, the server
- * checks it after the client's handshake has finished: the next message (a session ticket, HTTP/2 settings or an alert)
- * shows the result.
+ * Performs a diagnostic TLS handshake, and returns the server's certificates and whether the server accepted us. A TLS
+ * 1.3 server checks the client certificate only after the client has finished its handshake, so this waits for the
+ * server's next message (a session ticket, HTTP/2 settings or an alert).
  *
  * @param connectTimeoutMs the part of `timeoutMs` for the TCP connection. @default - all of it
  */
@@ -137,7 +137,7 @@ export class TlsContexts {
     if (options !== undefined) this.own();
   }
 
-  /** Returns the context with the user's client certificate, if there is one. */
+  /** Returns a TLS context with the configured CAs and, if one is configured, the client certificate. */
   own(): SecureContext {
     return secureContextOf(this.options);
   }
@@ -161,10 +161,10 @@ export class TlsContexts {
 }
 
 /**
- * A self-signed client certificate with its key, to test whether servers reject it. Node cannot create certificates.
- * The key does not protect anything. Valid until 2126:
- * `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=cdktf-etcd stranger" -days 36500
- * -addext basicConstraints=critical,CA:FALSE -addext extendedKeyUsage=clientAuth`
+ * A self-signed client certificate with its key, to test whether servers reject it. It is hard-coded, because Node
+ * cannot create certificates, and its key is not a secret. It is valid until 2126, and was created with: `openssl req
+ * -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=cdktf-etcd stranger" -days 36500 -addext
+ * basicConstraints=critical,CA:FALSE -addext extendedKeyUsage=clientAuth`
  */
 export const foreignCertificate = {
   cert: `-----BEGIN CERTIFICATE-----

@@ -25,7 +25,10 @@ const pathsIn = (folder: string): Paths => [
   `${folder}/client.key`,
 ];
 
-/** Returns comment lines that say which TLS files to copy, and the destination of each file that the cluster has. */
+/**
+ * Returns `#` comment lines that tell the user which TLS files to copy to an application's machines. The result also
+ * has the destination paths as `ca`, `cert` and `key`, each undefined if there is no such file to copy.
+ */
 function copyInstructions({ tls }: Configuration, paths: Paths, machines: string) {
   const sources = [tls?.caFile, tls?.certFile, tls?.keyFile];
   const lines = sources.flatMap((source, index) =>
@@ -36,7 +39,7 @@ function copyInstructions({ tls }: Configuration, paths: Paths, machines: string
   return { ca, cert, key, comments: lines.length === 0 ? [] : [title, ...lines] };
 }
 
-/** Formats a value as YAML 1.1, which these applications read, and in which more values need quotes. */
+/** Formats a value as YAML 1.1, the version that kubeadm, k3s and Patroni read. It needs more quotes than YAML 1.2. */
 const yaml = (value: object): string => stringify(value, { version: "1.1", lineWidth: 0 }).trimEnd();
 
 function kubeadm(configuration: Configuration): string {

@@ -2,7 +2,7 @@ import { singleQuoted } from "../../../common/messages";
 import type { ClientConfiguration } from "../../../connection/client-configuration";
 import { etcdctlEnvironment } from "../../../connection/etcdctl-environment";
 
-/** The formats of `connect --output`. The output does not end with a line feed. */
+/** The formatters for `connect --output shell` and `json`. Each returns text without a trailing newline. */
 export const clientFormats = { shell, json } as const;
 export type ClientFormat = keyof typeof clientFormats;
 

@@ -14,7 +14,7 @@ import { proxyFor } from "../../../common/proxy";
 
 /** S3's limit for one PUT: https://docs.aws.amazon.com/AmazonS3/latest/userguide/upload-objects.html */
 const MAX_UPLOAD_BYTES = 5 * 2 ** 30;
-/** Retries of an upload or download. This gives three attempts in all, as the SDK makes for other requests. */
+/** Number of retries of an S3 upload or download. Three attempts in all match the AWS SDK's default. */
 const TRANSFER_RETRIES = 2;
 const RETRY_DELAY_MS = 1000;
 /** Codes of the network errors that the SDK retries: service-error-classification in @smithy/core. */
@@ -180,9 +180,10 @@ export class BucketClient {
   }
 
   /**
-   * Returns the request parameters for writing an object, including the bucket's encryption settings. Policies can deny
-   * uploads that do not ask for encryption. Such a request must also name the bucket's key, or S3 uses the key aws/s3.
-   * Without permission to read that setting, the request leaves both to the bucket.
+   * Returns the request parameters for writing an object: bucket, key, and the bucket's default encryption if it can be
+   * read. Encryption is explicit because policies can deny uploads that do not request it. The KMS key is included
+   * because S3 would otherwise use aws/s3.
+   *
    * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingKMSEncryption.html#require-sse-kms
    */
   private async destination(key: string) {
@@ -197,7 +198,10 @@ export class BucketClient {
     };
   }
 
-  /** Retries a transfer from its start. The SDK retries neither the upload of a stream nor a broken download. */
+  /**
+   * Runs an upload or download, and restarts it after a transient failure. The AWS SDK retries neither the upload of a
+   * stream nor an interrupted download.
+   */
   private transfer<T>(verb: string, key: string, request: () => Promise<T>): Promise<T> {
     const { ConstantBackoff, handleWhen, retry } = lazyRequire("cockatiel") as typeof Cockatiel;
     // The SDK sets `attempts` if it has already retried the request.
@@ -223,7 +227,10 @@ export class BucketClient {
   }
 }
 
-/** Whether the network or S3 itself has failed. S3 reports a stalled upload as `RequestTimeout`, with status 400. */
+/**
+ * Whether an S3 error is worth retrying: a network error, a 5xx status, or a timeout. That includes `RequestTimeout`,
+ * which S3 sends with status 400 for a stalled upload.
+ */
 export function isTransient({ name, code = "", $metadata }: RequestError): boolean {
   const isTimeout = name === "TimeoutError" || name === "RequestTimeout";
   return isTimeout || NETWORK_CODE.test(code) || ($metadata?.httpStatusCode ?? 0) >= 500;

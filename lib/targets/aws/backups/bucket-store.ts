@@ -15,8 +15,8 @@ import { CHECK_CREDENTIALS, type BucketClient, type ObjectVersion } from "./buck
 
 const SEPARATOR = "?versionId=";
 /**
- * Maximum number of concurrent requests for metadata. A member can upload thousands of versions, and requests time out
- * while they wait for a connection.
+ * Maximum number of concurrent S3 requests for the metadata of backups. There can be thousands of object versions, and
+ * without a limit, requests would time out while they wait for a connection.
  */
 const PARALLEL_READS = 16;
 
@@ -25,7 +25,7 @@ interface Upload extends ObjectVersion {
 }
 
 interface NamedUpload extends Upload {
-  /** Name of the uploaded file; undefined if the version is unreadable. */
+  /** File name of the backup in this S3 object version; undefined if the version's metadata cannot be read. */
   readonly name: string | undefined;
 }
 
@@ -39,7 +39,7 @@ export function objectOf({ id }: Backup): ObjectVersion {
   return { key: id.slice(0, end), versionId: id.slice(end + SEPARATOR.length) };
 }
 
-/** The backups in the cluster's bucket: see {@link BACKUP_KEYS}. */
+/** Lists, downloads and adds backups in the cluster's S3 bucket. For the object keys, see {@link BACKUP_KEYS}. */
 export class BucketStore implements BackupStore {
   readonly location: string;
 
@@ -69,7 +69,7 @@ export class BucketStore implements BackupStore {
     return { ...facts, id: idOf(object), sizeBytes: statSync(file).size };
   }
 
-  /** Lists all object versions, except those of daily and manual backups that have expired or were deleted. */
+  /** Lists the S3 object versions of the backups, newest first. Omits expired or deleted daily and manual backups. */
   private async newestFirst(): Promise<Upload[]> {
     const versions = await this.bucket.versions(BACKUP_KEYS.all);
     const undeleted = new Set(versions.filter(({ IsLatest }) => IsLatest).map(({ Key }) => Key));
@@ -90,8 +90,8 @@ export class BucketStore implements BackupStore {
   }
 
   /**
-   * Returns the file name of a backup; undefined if it is unreadable. Hourly backups share one key, so `etcd-bucket
-   * put` stores their names as metadata.
+   * Returns the file name of a backup in S3; undefined if its metadata cannot be read. Hourly backups are versions of
+   * one key, so their names come from the metadata that the upload script (`etcd-bucket put`) sets.
    */
   private async nameOf(object: ObjectVersion): Promise<string | undefined> {
     if (object.key !== BACKUP_KEYS.hourly) return posix.basename(object.key);
@@ -101,10 +101,10 @@ export class BucketStore implements BackupStore {
   }
 
   /**
-   * Warns about unreadable versions. S3 also sends status 400 once a session has expired, and `restore` would then
-   * choose an older backup. A new request for a different version rules that out.
+   * Warns about backups in S3 whose metadata could not be read. Expired AWS credentials look the same (status 400), and
+   * must not make `restore` choose an older backup, so this first checks that S3 still serves the other backups.
    *
-   * @throws {ExternalError} if no other version can be read
+   * @throws {ExternalError} if none of the other backups can be read either
    */
   private async reportUnreadable(uploads: readonly NamedUpload[]): Promise<void> {
     const unreadable = uploads.filter(({ name }) => name === undefined);

@@ -27,13 +27,13 @@ import { objectOf } from "./bucket-store";
 
 interface AwsRestoreOptions extends Pick<OpenOptions, "timeoutMs"> {
   readonly checkLock: () => Promise<void>;
-  /** Creates the instances and volumes that no longer exist. */
+  /** Recreates the members' missing EC2 instances and volumes, and returns the updated Terraform outputs. */
   readonly recreateLost: () => Promise<ClusterOutputs>;
   /** Finds the endpoint of the leader. */
   readonly findLeader?: (() => Promise<string | undefined>) | undefined;
 }
 
-/** The steps that templates/scripts/etcd-restore.py.hbs runs on a machine, each with its success message. */
+/** The success message for each step of a restore. templates/scripts/etcd-restore.py.hbs runs the steps. */
 const STEPS = {
   ping: "its machine responds",
   prepare: "prepared the new data",
@@ -52,10 +52,10 @@ interface Request {
 interface Reply {
   readonly id: string;
   readonly error?: string;
-  /** Whether the error is only that the volume has no room for a copy of the present database. */
+  /** Whether the step failed only because the volume has no room to back up the database before the restore. */
   readonly isAboutUndo?: unknown;
   readonly databaseBytes?: unknown;
-  /** Output of `last_revision`, if the stopped member has a database. */
+  /** Latest etcd revision in the stopped member's database; absent if the member has no database. */
   readonly revision?: unknown;
   /** Paths of the files of a stopped member's write-ahead log. */
   readonly logFiles?: unknown;
@@ -64,7 +64,10 @@ interface Reply {
 const POLL_MS = 1000;
 const PING_TIMEOUT_MS = (RESTORE_POLL_SECONDS + 15) * 1000;
 
-/** Restores the deployed members in place. Their machines read each step from the bucket, and reply there. */
+/**
+ * Restores a backup on the members' EC2 instances. Each step is written as a request to the cluster's S3 bucket, which
+ * the instances poll, and to which they write their replies.
+ */
 export class AwsRestoreMachines implements RestoreMachines {
   databaseBytes = 0;
   private readonly bucket: BucketClient;
@@ -146,7 +149,10 @@ export class AwsRestoreMachines implements RestoreMachines {
     await this.complete(await this.send("start", restore));
   }
 
-  /** Starts the members with the data that they had. No member may have switched to the new data. */
+  /**
+   * Cancels an unfinished restore, and starts the members with their old data. Call this only if no member has switched
+   * to the restored data yet.
+   */
   async cancel(restore: Restore): Promise<void> {
     const { silent } = await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
     await this.options.checkLock();
@@ -208,7 +214,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     return request;
   }
 
-  /** Waits until all machines have replied to a request. Throws if one fails or times out. */
+  /** Waits until the machines have run a restore step, and returns their replies. Throws on failure or timeout. */
   private async complete(request: Request): Promise<ReadonlyMap<string, Reply>> {
     const { outputs, options } = this;
     const { replies, silent } = await this.collect(request, options.timeoutMs);
@@ -230,7 +236,8 @@ export class AwsRestoreMachines implements RestoreMachines {
   }
 
   /**
-   * Collects the replies to a request until the timeout. Returns them, and the names of the members without a reply.
+   * Polls the S3 bucket until the machines have replied to a restore request, or the timeout expires. Returns the
+   * replies, and the names of the members that have not replied.
    *
    * @throws {ExternalError} if the step fails on a machine
    */

@@ -14,7 +14,7 @@ const SIGN_IN = "run `aws sso login`, or set AWS_PROFILE or AWS_ACCESS_KEY_ID an
 const PLUGIN =
   "https://docs.aws.amazon.com/systems-manager/latest/userguide/session-manager-working-with-install-plugin.html";
 
-/** Returns the failure for an AWS CLI that cannot be started. */
+/** Returns the message and advice for an AWS CLI that cannot be started. `code` is Node's error code. */
 export function cannotStart(code: string | undefined): SsmFailure {
   return {
     message:
@@ -38,7 +38,7 @@ function unexplained(message: string, output: string): SsmFailure {
   };
 }
 
-/** The failure for an instance that is reachable, but on which etcd does not listen. */
+/** The message and advice for a tunnel that reaches its instance, but finds that etcd is not listening. */
 export const connectionRefused: SsmFailure = {
   message: "connection refused on the instance: etcd is not running",
   remedy: "on the instance, run `systemctl status etcd`",
@@ -46,7 +46,8 @@ export const connectionRefused: SsmFailure = {
 };
 
 /**
- * Error messages of the AWS CLI and its plugin, from aws-cli 1.45.11. Version 2 adds `aws: [ERROR]: ` to some of them.
+ * Patterns for known errors of the AWS CLI and its Session Manager plugin, each with the message and advice to show.
+ * The texts are from aws-cli 1.45.11. Version 2 adds `aws: [ERROR]: ` to some of them.
  */
 const KNOWN: readonly (readonly [pattern: RegExp, failure: SsmFailure])[] = [
   [

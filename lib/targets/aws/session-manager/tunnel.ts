@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cannotStart, connectionRefused, failureIn, timedOut, type SsmFailure } from "./failure";
 
-/** The ends of a tunnel. */
+/** The local port, and the EC2 instance and port, that an AWS Session Manager tunnel connects. */
 export interface TunnelRoute {
   readonly region: string;
   readonly instanceId: string;
@@ -14,28 +14,29 @@ export interface TunnelRoute {
 }
 
 /**
- * Output of the plugin when the tunnel is open.
+ * Matches the line that the Session Manager plugin prints when the tunnel is open.
+ *
  * @see https://github.com/aws/session-manager-plugin/tree/mainline/src/sessionmanagerplugin/session/portsession
  */
 const OPENED = /Port \d+ opened for sessionId/;
-/** Output of the plugin when a connection fails. The tunnel stays open. */
+/** Text that the Session Manager plugin prints if it cannot connect to the remote port. The tunnel stays open. */
 const CONNECTION_FAILED = "Connection to destination port failed";
-/** How long a refused connection is reported as the tunnel's failure. */
+/** How long a tunnel keeps reporting "connection refused" after the instance has refused a connection. */
 const FAILURE_RELEVANT_MS = 10_000;
 
-/** How much of the latest output is kept. This is more than the plugin prints until the tunnel is open. */
+/** How much of the latest output of `aws ssm start-session` is kept. It is enough for all startup messages. */
 const MAX_OUTPUT_CHARACTERS = 10_000;
 /** Timeout for opening a tunnel. It usually takes 3 to 4 s, and much longer on a busy machine or in a far region. */
 const DEADLINE_MS = 20_000;
-/** How long the plugin can take to close the session. */
+/** How long the Session Manager plugin gets to close its session after SIGINT, before it is killed. */
 const END_MS = 3000;
 
 /**
- * Runs `aws ssm start-session` and its plugin in a process group. Signals are sent to the group, because the plugin
- * would not exit with the CLI. The group also exits with this process.
+ * One port-forwarding tunnel to an EC2 instance, run by `aws ssm start-session`. The AWS CLI and its plugin are stopped
+ * as a process group, because the plugin would outlive the CLI. Both stop when this Node.js process exits.
  */
 export class SsmTunnel {
-  /** Resolves when the process has exited. */
+  /** Resolves when the tunnel's `aws ssm start-session` process has exited. */
   readonly ended: Promise<void>;
   private readonly child: ChildProcess;
   private readonly settled: Promise<void>;
@@ -73,7 +74,7 @@ export class SsmTunnel {
     );
   }
 
-  /** Why the tunnel cannot be used; undefined while it is open. */
+  /** Why the tunnel cannot be used: it has failed, or a connection was recently refused. Otherwise undefined. */
   get failure(): SsmFailure | undefined {
     const isRefused = performance.now() - (this.refusedAt ?? -Infinity) < FAILURE_RELEVANT_MS;
     return this.failed ?? (isRefused ? connectionRefused : undefined);
@@ -94,14 +95,14 @@ export class SsmTunnel {
     return this.failed;
   }
 
-  /** Sends SIGINT, so that the plugin closes the session. Kills the processes if they do not exit. */
+  /** Closes the tunnel with SIGINT, so that its session ends cleanly. Kills its processes if they do not exit. */
   async end(): Promise<void> {
     this.signal("SIGINT");
     await Promise.race([this.ended, sleep(END_MS, undefined, { ref: false })]);
     this.kill();
   }
 
-  /** Kills the processes immediately. */
+  /** Kills the tunnel's AWS CLI and Session Manager plugin with SIGKILL. */
   kill(): void {
     this.signal("SIGKILL");
   }
@@ -128,13 +129,13 @@ export class SsmTunnel {
   }
 }
 
-/** Time between SIGINT and SIGKILL after this process was killed. */
+/** Seconds between SIGINT and SIGKILL for a tunnel's processes, when they are stopped because their parent died. */
 const GRACE_S = 3;
 
 /**
- * Stops the process group after this process was killed: a shell in the background waits until a pipe is closed, whose
- * other end only this process has open. Background processes of a shell ignore SIGINT, so the shell can send both
- * signals.
+ * Shell script that runs a command, and stops the command's process group when this Node.js process dies. A background
+ * subshell waits until the pipe from Node.js (descriptor 3) closes, and then sends SIGINT and SIGKILL. The subshell
+ * survives its own SIGINT, because background jobs ignore that signal.
  */
 const WATCHDOG_SCRIPT = `
 (read -r _; kill -INT 0; sleep ${GRACE_S}; kill -KILL 0) <&3 >/dev/null 2>&1 &
@@ -142,15 +143,14 @@ exec "$@" 3<&-
 `;
 
 /**
- * Node's error codes for the exit codes of a shell that cannot start a program:
+ * Maps the exit codes of a shell that cannot start a program to the equivalent Node.js error codes:
  * https://pubs.opengroup.org/onlinepubs/9699919799/utilities/V3_chap02.html#tag_18_08_02
  */
 const NOT_STARTED: Readonly<Record<number, string>> = { 126: "EACCES", 127: "ENOENT" };
 
 /**
- * Starts a program in a process group that exits with this process, even if this is killed. The PID is that of the
- * program and the group. The caller must kill the group when the program has exited, because the background shell is
- * still running.
+ * Starts a program in a new process group, with a watchdog shell that stops the group if this Node.js process dies.
+ * When the program exits, the caller must kill the group to end the watchdog. The group's ID is the child's PID.
  */
 function spawnWithWatchdog(command: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
   // Standard input stays open, because the program may exit when it is closed.

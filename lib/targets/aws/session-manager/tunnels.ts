@@ -6,7 +6,7 @@ import type { TunnelFailure } from "../../../verification/options";
 import { asError, type SsmFailure } from "./failure";
 import { SsmTunnel, type TunnelRoute } from "./tunnel";
 
-/** The instance of a member. */
+/** The member to which a tunnel leads: its client URL and its EC2 instance. */
 export interface TunnelDestination {
   readonly endpoint: string;
   readonly instanceId: string;
@@ -58,13 +58,13 @@ export class SsmTunnels {
     }
   }
 
-  /** Local address of an endpoint's tunnel; undefined once the direct route has replaced it. */
+  /** Returns the local address of the tunnel to an endpoint; undefined if the caller should connect directly. */
   readonly connectTo = (endpoint: string): Address | undefined => {
     const slot = this.slots.get(endpoint);
     return slot?.tunnel && { host: LOOPBACK, port: slot.route.localPort };
   };
 
-  /** Why the tunnel to an endpoint cannot be used; undefined while it is open. */
+  /** Returns why the tunnel to an endpoint cannot be used; undefined if no problem is known. */
   readonly tunnelFailure = (endpoint: string): TunnelFailure | undefined =>
     this.slots.get(endpoint)?.tunnel?.failure;
 
@@ -90,7 +90,7 @@ export class SsmTunnels {
     if (first?.isDenied && others.every((failure) => failure?.isDenied)) throw asError(first);
   }
 
-  /** Opens a tunnel, and returns its failure, if any. The slot keeps its previous tunnel until the result is known. */
+  /** Starts a tunnel to one member, and stores it in `slot` once it is open or has failed. Returns any failure. */
   private async open(slot: TunnelSlot): Promise<SsmFailure | undefined> {
     const tunnel = new SsmTunnel(slot.route);
     this.started.add(tunnel);
@@ -114,13 +114,13 @@ export class SsmTunnels {
   }
 }
 
-/** The route to one member, and the latest tunnel that was opened for it. */
+/** The instance and ports for tunneling to one member, and the latest tunnel that was opened with them. */
 interface TunnelSlot {
   readonly route: TunnelRoute;
   tunnel?: SsmTunnel;
 }
 
-/** Returns different free ports on the loopback address. */
+/** Returns `count` distinct free ports on the loopback address. */
 async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(Array.from({ length: count }, listenAnywhere));
   const ports = servers.map((server) => (server.address() as AddressInfo).port);

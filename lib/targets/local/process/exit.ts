@@ -10,8 +10,8 @@ import { dataReleaseOf, OWNER_REMEDY, type MemberFolder } from "./member-folder"
 import type { ProcessRecord } from "./record";
 
 /**
- * Advice for each cause of an exit. It never deletes data: moving the folder away is enough for the member to get the
- * data from the others.
+ * Advice for the user, for each cause of an unexpected exit of etcd. It suggests moving a bad data directory away
+ * instead of deleting it, which is enough for the member to get a fresh copy from its peers.
  */
 const ADVICE: Readonly<Record<ExitCause, (folder: MemberFolder) => string>> = {
   "full disk": () =>
@@ -33,8 +33,8 @@ function moveAway({ dataDir }: MemberFolder, suffix: string): string {
 }
 
 /**
- * Returns the release that last used the member's data, if `release` has a later minor version. The old release can
- * still open the data: etcd only changes the format when all members run the new version.
+ * Returns the member's previous etcd release if starting `release` is an upgrade to a later minor version; otherwise
+ * undefined. A failed upgrade can go back to it, because etcd keeps the data format until all members are upgraded.
  */
 export function upgradedFrom(folder: MemberFolder, release: string): string | undefined {
   const previous = dataReleaseOf(folder)?.release;

@@ -7,7 +7,7 @@ import { ExternalError, tryOrUndefined } from "../../../common/errors";
 import { reasonOf } from "../../../common/messages";
 import { readPart } from "../../../common/read-part";
 
-/** Files of a local member. */
+/** Paths of the files of a member of a local cluster. */
 export interface MemberFolder {
   readonly memberName: string;
   readonly path: string;
@@ -16,9 +16,9 @@ export interface MemberFolder {
   readonly logFile: string;
   /** etcd's data directory (`ETCD_DATA_DIR`). It is kept when the member stops. */
   readonly dataDir: string;
-  /** File with the release that last used the data, and the path of its binary. */
+  /** File that records which etcd release and binary last ran on the member's data. */
   readonly dataReleaseFile: string;
-  /** File with the record of the member's process. */
+  /** JSON file that describes the member's etcd process, e.g. its PID and start time. */
   readonly recordFile: string;
 }
 
@@ -59,8 +59,8 @@ export function dataReleaseOf(folder: MemberFolder): EtcdBinary | undefined {
 }
 
 /**
- * Records which etcd has used the member's data. This is a separate file, because the process record is deleted when
- * the member stops. The file also shows that the member has had a write-ahead log.
+ * Saves which etcd release and binary last ran on the member's data. Unlike `process.json`, the file is kept when the
+ * member stops, so it also proves later that the member once had data.
  */
 export function writeDataRelease(folder: MemberFolder, { release, etcd }: EtcdBinary): void {
   writeFileSync(folder.dataReleaseFile, `${release}\n${etcd}\n`);
@@ -78,13 +78,13 @@ export function hasWal(folder: MemberFolder): boolean {
   return walFilesOf(folder).some((name) => name.endsWith(".wal"));
 }
 
-/** Whether etcd has logged that it has joined a quorum: `serve` in etcd's server/embed/serve.go. */
+/** Whether the member's log shows that it was ever ready for clients: `serve` in etcd's server/embed/serve.go. */
 export const wasReady = ({ logFile }: MemberFolder): boolean =>
   existsSync(logFile) && readFileSync(logFile).includes("ready to serve client requests");
 
 /**
- * Returns whether the member has its data, has lost it, or has none yet. etcd creates its write-ahead log some time
- * after its start. Before that, it has nothing to lose.
+ * Returns whether the member has its data (`kept`), had data that is now gone (`lost`), or has none yet (`none`). A
+ * starting member that has not yet created its write-ahead log counts as `none`.
  */
 export function dataStateOf(folder: MemberFolder, isRunning: boolean): ActualMember["data"] {
   if (hasWal(folder)) return "kept";
@@ -93,8 +93,8 @@ export function dataStateOf(folder: MemberFolder, isRunning: boolean): ActualMem
 }
 
 /**
- * The beginning of the write-ahead log, which differs between members: etcd writes the IDs of the member and its
- * cluster there (`Create` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/wal/wal.go).
+ * Returns the first bytes of the write-ahead log, as a fingerprint of whose data this is. They contain the member and
+ * cluster IDs (`Create` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/wal/wal.go).
  *
  * @returns undefined if the log is missing or incomplete
  */
@@ -129,8 +129,8 @@ export function setDataAside(folder: MemberFolder, to?: string): string | undefi
 }
 
 /**
- * Databases of the member, including those in data that was moved away. They contain all keys, even if the write-ahead
- * log is missing.
+ * Returns the paths of the member's non-empty database files, including those in data directories that were moved
+ * aside. Keys can be recovered from these files even without the write-ahead log.
  */
 export function databasesOf(folder: MemberFolder): string[] {
   return namesIn(folder.path)
@@ -140,8 +140,8 @@ export function databasesOf(folder: MemberFolder): string[] {
 }
 
 /**
- * Whether a database has no content, not even a member list. A failed start turns an empty file into such a database of
- * 16 MiB.
+ * Whether an etcd database file has no content, not even a member list. The size alone does not show this, because a
+ * failed start of etcd grows an empty file to 16 MiB.
  */
 const isBlank = (database: string): boolean =>
   statSync(database).size < 17 * 2 ** 20 && !readFileSync(database).includes("peerURLs");
@@ -151,7 +151,7 @@ export const databaseIn = (dataDir: string): string => join(dataDir, "member", "
 /**
  * Lists the entries of a folder; empty if the folder does not exist.
  *
- * @throws ExternalError if the data belongs to another user, so that it does not look like missing data
+ * @throws ExternalError if the folder cannot be read, which must not be mistaken for missing data
  */
 function namesIn(path: string): string[] {
   try {

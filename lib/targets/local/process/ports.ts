@@ -9,8 +9,9 @@ import { dataStateOf, memberFolder, membersFolder } from "./member-folder";
 import { readRecords, runningMembers } from "./record";
 
 /**
- * Checks before any member stops that each one will find its ports free.
+ * Checks that the ports of local members will be free when the members start. Call this before stopping any member.
  *
+ * @param stops how running members will be stopped, which determines whose current ports count as free
  * @throws ExternalError for the first port that cannot be used
  */
 export async function checkPorts(
@@ -46,8 +47,8 @@ export async function checkPorts(
 }
 
 /**
- * Checks that no other program listens at the endpoint of a member that has exited. After a reboot, a different cluster
- * may have taken the ports. With TLS, the certificates keep clients away from it.
+ * Checks that no other program has taken the client port of a local member that has exited, e.g. after a reboot.
+ * Commands could otherwise talk to the wrong cluster. TLS endpoints are skipped, because certificates prevent this.
  *
  * @throws {ExternalError} if something listens at the plain HTTP endpoint of a member that has exited
  */

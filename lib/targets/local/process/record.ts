@@ -12,7 +12,7 @@ const recordSchema = z.object({
   pid: z.int().positive(),
   /** Start time as the system reports it, which identifies the process together with `pid`; see `startTimeOf`. */
   startTime: z.string(),
-  /** Path of the binary. */
+  /** Path of the etcd binary that the process runs. */
   etcd: z.string(),
   release: z.string(),
   /** Hash of the CAs that the process has loaded; see `trustOf`. */
@@ -21,7 +21,7 @@ const recordSchema = z.object({
   startedAt: z.string(),
   clientUrl: z.string(),
   peerUrl: z.string(),
-  /** Where the log of this process begins, in bytes. */
+  /** Byte offset in the member's log file at which the output of this process begins. */
   logOffset: z.int(),
 });
 
@@ -38,7 +38,7 @@ export type RecordState =
   /** The file is invalid. */
   | { readonly kind: "unknown"; readonly problem: string };
 
-/** Reads a member's record and checks if the process is running. */
+/** Reads a local member's `process.json`, which has its PID, and checks whether that process is still running. */
 export function readRecord(folder: MemberFolder): RecordState {
   let text: string;
   try {
@@ -56,7 +56,7 @@ export function readRecord(folder: MemberFolder): RecordState {
   return { kind: isRunning(record) ? "running" : "stale", record };
 }
 
-/** Reads the records of all members in `stateDir`, by name. */
+/** Returns the process state of each local member that has a folder in `stateDir`, by member name. */
 export function readRecords(stateDir: string): Map<string, RecordState> {
   const entries = tryOrUndefined(() => readdirSync(membersFolder(stateDir), { withFileTypes: true })) ?? [];
   const names = entries.flatMap((entry) => (entry.isDirectory() ? entry.name : [])).sort();
@@ -69,12 +69,12 @@ export function runningMembers(stateDir: string): ProcessRecord[] {
   );
 }
 
-/** Whether the recorded process is still running. */
+/** Whether the process with this PID and start time is still running. */
 export function isRunning(record: ProcessIdentity): boolean {
   return startTimeOf(record.pid) === record.startTime;
 }
 
-/** Replaces the record atomically. */
+/** Writes the PID and other details of a member's process to its `process.json`, atomically. */
 export function writeRecord(folder: MemberFolder, record: ProcessRecord): void {
   replaceFile(folder.recordFile, `${JSON.stringify(record, undefined, 2)}\n`);
 }

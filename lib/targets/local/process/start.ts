@@ -36,7 +36,10 @@ import { stopProcess } from "./stop";
 const POLL_MS = 50;
 /** Timeout of one request for etcd's version. It is long enough for a member that is still starting. */
 const VERSION_TIMEOUT_MS = 1000;
-/** Time for etcd to replay its write-ahead log after an upgrade. It needs much less, unless the machine is busy. */
+/**
+ * How long to wait after an upgrade before checking that etcd has survived the replay of its write-ahead log. The
+ * replay is much faster, unless the machine is busy.
+ */
 const REPLAY_MS = 2_000;
 const LOG_KEPT_BYTES = 10 * 1024 * 1024;
 
@@ -44,7 +47,7 @@ export interface ProcessOptions extends EtcdBinary {
   readonly folder: MemberFolder;
   /** Content of `etcd.env`. `ETCD_DATA_DIR` must be `folder.dataDir`. */
   readonly env: string;
-  /** Hash of the CAs; see `trustOf`. */
+  /** Hashes of the CA certificates that etcd will load, saved to detect a later change of CA; see `trustOf`. */
   readonly trust: string;
   /** Turn off the initial corruption check for this start only; `etcd.env` keeps the setting. @default false */
   readonly skipCorruptCheck?: boolean;
@@ -56,8 +59,8 @@ export interface ProcessOptions extends EtcdBinary {
 }
 
 /**
- * Starts a member in a new session, so that it keeps running when this program exits or the terminal is closed.
- * Resolves when etcd responds on its peer URL, even without a quorum. Does nothing if it is running.
+ * Starts a member's etcd as a detached process, which outlives this program and the terminal. Resolves when etcd
+ * responds on its peer URL, even without a quorum. Does nothing if the member is already running.
  *
  * @throws ExternalError if it does not start. The log and any existing data are kept.
  */
@@ -122,7 +125,10 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
   }
 }
 
-/** Writes `etcd.env` and parses its content, so that etcd gets the same variables as on a server. */
+/**
+ * Writes the member's `etcd.env`, and returns its variables as the environment for etcd. `skipCorruptCheck` turns off
+ * the initial corruption check in the returned variables, but not in the file.
+ */
 function writeEnvironment({ folder, env, skipCorruptCheck }: ProcessOptions): Map<string, string> {
   writeFileSync(folder.envFile, env, { mode: 0o600 });
   chmodSync(folder.envFile, 0o600);
@@ -147,8 +153,8 @@ function prepareLog(logFile: string): number {
 }
 
 /**
- * Spawns a shell that executes etcd when it reads a line from its input. The caller records the PID first, so a killed
- * run cannot leave an etcd without a record.
+ * Spawns a shell that waits for a line on its standard input, and then replaces itself with etcd. This lets the caller
+ * save the PID before etcd starts, so that a killed command cannot leave an untracked etcd process.
  */
 function launch(options: ProcessOptions, environment: Map<string, string>): ChildProcess {
   const { folder, etcd } = options;
@@ -215,10 +221,11 @@ async function endChild(child: ChildProcess): Promise<void> {
 }
 
 /**
- * Returns the TLS options for probing the peer URL as a member would, because etcd rejects other clients before it has
- * opened its data. The certificate must be valid for the address from which a member connects.
+ * Returns the connection options for probing a member's peer URL; empty without TLS. They use the member's own peer
+ * certificate and source address, because etcd rejects a peer whose certificate does not match its address.
  */
 function peerConnection(peerUrl: string, { env, folder }: ProcessOptions): VersionOptions {
+  // etcd rejects other clients even before it has opened its data, so a rejection would not prove that it started.
   const variables = parseEnvFile(env, folder.envFile);
   const [ca, cert, key] = ["TRUSTED_CA_FILE", "CERT_FILE", "KEY_FILE"].map((name) => {
     const file = variables.get(`ETCD_PEER_${name}`);

@@ -8,23 +8,22 @@ import { hasWal, writeDataRelease, type MemberFolder } from "./member-folder";
 import { isRunning, readRecord, removeRecord, type ProcessIdentity } from "./record";
 
 /**
- * Time between SIGTERM and SIGKILL, which is the default of systemd. After SIGTERM, etcd waits for open requests and
- * the next leader, which takes longer with a long election timeout. Only a process that hangs should get SIGKILL: its
- * last writes would only be in its write-ahead log.
+ * How long etcd gets to exit after SIGTERM before it is killed; the same as systemd's default. It is generous, because
+ * etcd first finishes requests and hands over leadership, and SIGKILL can leave writes out of its database file.
  */
 const TERM_TIMEOUT_MS = 90_000;
 const KILL_TIMEOUT_MS = 5_000;
 const POLL_MS = 25;
 
 export interface StopResult {
-  /** Where the data is, and its size, for the user; undefined if there is none. */
+  /** Text for the user with the path and size of the stopped member's data; undefined if it has no data directory. */
   readonly data: string | undefined;
-  /** The result, for the user. */
+  /** Text for the user about how the member was stopped, e.g. `process 812 stopped` or `not running`. */
   readonly message: string;
 }
 
 /**
- * Stops the recorded process of a member. Its data and log are kept.
+ * Stops the etcd process of a local member. Its data and log are kept.
  *
  * @param timeoutMs how long to wait before SIGKILL. @default 90000
  * @throws ExternalError if the process is unknown or belongs to another user
@@ -46,7 +45,7 @@ export async function stopMember(folder: MemberFolder, timeoutMs?: number): Prom
   return { message: `process ${state.record.pid} ${how}`, data: await dataOf(folder) };
 }
 
-/** Stops the recorded process with SIGTERM, and with SIGKILL if it does not exit. */
+/** Stops a process with SIGTERM, and with SIGKILL if it has not exited after `timeoutMs`. */
 export async function stopProcess(
   record: ProcessIdentity,
   timeoutMs: number = TERM_TIMEOUT_MS,
