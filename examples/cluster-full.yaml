@@ -7,8 +7,8 @@
 # Lowercase letters, digits and hyphens, at most 32 characters.
 name: full
 
-# Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). A different target or
-# name is a different cluster.
+# Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). Changing `target` or
+# `name` defines a new cluster.
 target: aws
 
 # Number of members (1 to 7), or a list of members. Three tolerate one failure, five tolerate two. An even
@@ -18,8 +18,8 @@ members:
   - # `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters.
     name: etcd-a
 
-    # Address for other members and clients. Required for the target `ssh`: an IP address or a DNS name. On AWS, it
-    # must be an IPv4 address in a subnet.
+    # Address at which peers and clients reach this member. Required for the target `ssh`: an IP address or a DNS
+    # name. On AWS, it must be an IPv4 address in a subnet.
     # Default: on AWS, the subnet's 11th address (the 5th in a /27 or /28), and then the following ones
     address: 10.50.1.21
 
@@ -27,11 +27,11 @@ members:
     # Default: `address`
     # clientAddress:
 
-    # For the target `ssh`: a public address, a host name, or a `Host` in `~/.ssh/config`.
+    # Host that the target `ssh` logs in to: a public address, a host name, or a `Host` in `~/.ssh/config`.
     # Default: `address`
     # sshHost:
 
-    # For the target `ssh`: the machine's public key, as in `/etc/ssh/ssh_host_ed25519_key.pub`.
+    # For the target `ssh`: the machine's public SSH host key, as in `/etc/ssh/ssh_host_ed25519_key.pub`.
     # Default: from your known hosts
     # hostKey:
   - name: etcd-b
@@ -47,8 +47,8 @@ learners:
 # etcd's release and settings.
 # Default: the newest pinned 3.6 release (aws, ssh) or the installed one (local), with default settings
 etcd:
-  # Where members on AWS download etcd: `bucket` is the cluster's bucket, to which the deploy uploads the tarball,
-  # so that members do not need internet access; `download` is `downloadBaseUrl`.
+  # Where AWS members get etcd. `bucket` uses the cluster's S3 bucket, where the deploy uploads the tarball, so
+  # members need no internet access. `download` fetches it from `downloadBaseUrl`.
   # Default: bucket
   source: bucket
 
@@ -76,14 +76,14 @@ etcd:
   # Default: the cluster's name
   initialClusterToken: full-1
 
-  # Port for `/metrics` and `/health` over plain HTTP; local members add `portStep`.
+  # Plain-HTTP port for `/metrics` and `/health`. Local members' ports are `portStep` apart.
   # Default: none; both are served on the client URL only
   metricsPort: 2381
 
   # etcd's own settings, the same on all members.
   # Default: the default of each setting
   settings:
-    # Time between the leader's heartbeats, about the round trip between members.
+    # Time between the leader's heartbeats. Set it to about the round-trip time between members.
     # Default: 100ms
     heartbeatInterval: 100ms
 
@@ -92,7 +92,7 @@ etcd:
     # Default: 1s
     electionTimeout: 1s
 
-    # Shorten the first election after a start. Disable it if members are in different regions.
+    # Shorten a starting member's first election timeout. Disable it for multi-region clusters.
     # Default: true
     initialElectionTickAdvance: true
 
@@ -112,7 +112,7 @@ etcd:
     # Default: 10000; 100000 before 3.6
     snapshotCount: 10000
 
-    # Snapshot files to keep; 0 keeps all.
+    # Number of Raft snapshot files to keep; 0 keeps all.
     # Default: 5
     maxSnapshots: 5
 
@@ -120,7 +120,7 @@ etcd:
     # Default: 5
     maxWals: 5
 
-    # Time between two checks of the downgrade status; 0 turns them off.
+    # Interval at which etcd checks whether a downgrade has finished; 0 disables the check.
     # Default: 5s
     downgradeCheckTime: 5s
 
@@ -132,7 +132,8 @@ etcd:
     # Default: periodic
     autoCompactionMode: periodic
 
-    # History to keep: `1h` with mode `periodic`, 1000 with mode `revision`, 0 to keep all of it.
+    # How much key history automatic compaction keeps: a duration like `1h` in mode `periodic`, or a number of
+    # revisions like 1000 in mode `revision`. 0 keeps all history.
     # Default: 1h
     autoCompactionRetention: 1h
 
@@ -140,15 +141,15 @@ etcd:
     # Default: 1000
     compactionBatchLimit: 1000
 
-    # Pause of a compaction between two batches.
+    # How long a compaction pauses between batches of deleted revisions.
     # Default: 10ms
     compactionSleepInterval: 10ms
 
-    # Longest time before the backend commits pending operations.
+    # Maximum time for which etcd batches operations before it commits them to its database file.
     # Default: 100ms
     backendBatchInterval: 100ms
 
-    # Operations after which the backend commits.
+    # Maximum number of operations that etcd batches before it commits them to its database file.
     # Default: 10000
     backendBatchLimit: 10000
 
@@ -156,7 +157,7 @@ etcd:
     # Default: map
     backendBboltFreelistType: map
 
-    # Defragment at startup if this frees at least this many MiB; 0 disables it.
+    # Defragment the database at startup if that would free at least this many MiB; 0 means never.
     # Default: 0
     bootstrapDefragThresholdMiB: 0
 
@@ -168,11 +169,11 @@ etcd:
     # Default: 0s
     corruptCheckTime: 0s
 
-    # Let the leader compare the members' hashes of compacted revisions, which is cheap.
+    # Detect data corruption cheaply: the leader compares the hashes that the members compute during compaction.
     # Default: true; needs 3.5.5 or newer
     compactHashCheck: true
 
-    # Interval of `compactHashCheck`.
+    # How often the leader compares the members' data hashes, if `compactHashCheck` is on.
     # Default: 1m
     compactHashCheckTime: 1m
 
@@ -188,7 +189,7 @@ etcd:
     # Default: 4294967295
     maxConcurrentStreams: 4294967295
 
-    # Minimum interval of a client's keepalive pings.
+    # Minimum time that a client must wait between gRPC keepalive pings.
     # Default: 5s
     grpcKeepaliveMinTime: 5s
 
@@ -243,11 +244,11 @@ etcd:
     # Default: the newest version that Go supports
     tlsMaxVersion: TLS1.3
 
-    # Authentication tokens: `simple`, or `jwt,pub-key=…,priv-key=…,sign-method=…,ttl=…`.
+    # Type of etcd's auth tokens: `simple`, or `jwt,pub-key=…,priv-key=…,sign-method=…,ttl=…`.
     # Default: simple
     authToken: simple
 
-    # TTL of simple tokens, rounded up to seconds.
+    # TTL of etcd's `simple` authentication tokens, rounded up to seconds.
     # Default: 5m
     authTokenTtl: 5m
 
@@ -255,7 +256,7 @@ etcd:
     # Default: 10
     bcryptCost: 10
 
-    # Accepted host names in plain HTTP requests. gRPC is not affected.
+    # Host names that etcd accepts in the `Host` header of plain HTTP requests. gRPC is not affected.
     # Default: `localhost`, and the member's address and names
     hostWhitelist:
       - "*"
@@ -265,7 +266,7 @@ etcd:
     cors:
       - "*"
 
-    # Logger. Only the structured one is supported.
+    # etcd's logging library. Only `zap`, the structured logger, is supported.
     # Default: zap
     logger: zap
 
@@ -277,15 +278,15 @@ etcd:
     # Default: json
     logFormat: json
 
-    # `extensive` adds latency histograms of gRPC calls.
+    # Detail level of etcd's metrics. `extensive` adds latency histograms of gRPC calls.
     # Default: basic
     metrics: basic
 
-    # Serve profiles at `/debug/pprof/` on the client URL.
+    # Serve Go profiling data at `/debug/pprof/` on the client URL.
     # Default: false
     enablePprof: false
 
-    # Time after which applying a request is logged as slow.
+    # Threshold above which etcd logs a warning that a request took too long to apply.
     # Default: 100ms
     warningApplyDuration: 100ms
 
@@ -305,15 +306,15 @@ etcd:
     # Default: etcd
     distributedTracingServiceName: etcd
 
-    # Samples per million spans.
+    # Sampling rate of distributed tracing: how many of every million spans are recorded.
     # Default: 0
     distributedTracingSamplesPerMillion: 0
 
-  # Over SSH: port for clients.
+  # etcd's client port, for the target `ssh`.
   # Default: 2379
   # clientPort:
 
-  # Over SSH: port for other members.
+  # The port on which members listen for peer traffic (`ssh` target only).
   # Default: 2380
   # peerPort:
 
@@ -321,50 +322,52 @@ etcd:
   # Default: false
   # listenOnAllInterfaces:
 
-  # Over SSH: folder on each machine for `data` and `old-data-*`. It must belong to root, and be empty or missing.
-  # It cannot be changed later.
+  # For clusters deployed over SSH: folder on each machine for etcd's data directory (`data`) and earlier ones
+  # (`old-data-*`). Before the first deploy, it must be missing, or empty and owned by root. It cannot be changed
+  # later.
   # Default: /var/lib/etcd
   # dataDir:
 
-  # Hourly backups, or `false` for none. Local clusters have only those of `cdktf-etcd backup take`.
+  # Settings for hourly backups, or `false` to disable them. Local clusters have no hourly backups; use
+  # `cdktf-etcd backup take`.
   # Default: the last 24 are kept, and one per day for 30 days
   # backup:
 
-# `false` for plain HTTP, the names and lifetime of the certificates, or your own PEM files, which must already
-# be on the machines.
+# TLS settings: names and lifetime of generated certificates, or paths of your own PEM files on the machines.
+# `false` means plain HTTP.
 # Default: mutual TLS with the certificates of `cdktf-etcd pki` in `pki/<name>`
 tls:
-  # Your own files for connections between clients and members, on each member. Needs `peer` and `operator`.
+  # Your own TLS files for serving clients, as paths on each member. Needs `tls.peer` and `tls.operator`.
   # Default: from `pki/<name>`
   client:
-    # PEM file of the CA that signed the other side's certificate.
+    # PEM file of the trusted CA, which is used to verify the certificates that clients or members present.
     caFile: /etc/etcd/tls/client-ca.crt
 
-    # PEM certificate; `{member}` stands for the member's name.
+    # Path of the PEM certificate. `{member}` in the path is replaced with the member's name.
     certFile: /etc/etcd/tls/{member}.crt
 
     # PEM private key; `{member}` stands for the member's name.
     keyFile: /etc/etcd/tls/{member}.key
 
-  # Your own files for connections between members, on each member.
+  # Paths of your own peer TLS files on each member.
   # Default: from `pki/<name>`
   peer:
-    # PEM file of the CA that signed the other side's certificate.
+    # PEM file of the trusted CA, which is used to verify the certificates that clients or members present.
     caFile: /etc/etcd/tls/peer-ca.crt
 
-    # PEM certificate; `{member}` stands for the member's name.
+    # Path of the PEM certificate. `{member}` in the path is replaced with the member's name.
     certFile: /etc/etcd/tls/{member}-peer.crt
 
     # PEM private key; `{member}` stands for the member's name.
     keyFile: /etc/etcd/tls/{member}-peer.key
 
-  # Your own files for `verify` and `status`, on this machine.
+  # Your own TLS files for `verify` and `status`, stored locally.
   # Default: from `pki/<name>`
   operator:
-    # PEM file of the CA that signed the other side's certificate.
+    # PEM file of the trusted CA, which is used to verify the certificates that clients or members present.
     caFile: /home/operator/etcd/client-ca.crt
 
-    # PEM certificate; `{member}` stands for the member's name.
+    # Path of the PEM certificate. `{member}` in the path is replaced with the member's name.
     certFile: /home/operator/etcd/operator.crt
 
     # PEM private key; `{member}` stands for the member's name.
@@ -375,8 +378,8 @@ tls:
   # Default: []
   # extraNames:
 
-  # How long the certificates of members and clients are valid, from `1m` (one minute) to `3650d`. They are due
-  # for renewal in the last third of this time, at most 30 days. Cannot be combined with your own files.
+  # Lifetime of member and client certificates, from `1m` (one minute) to `3650d`. Renewal is due in the last
+  # third of the lifetime, at most 30 days before expiry. Cannot be combined with your own certificate files.
   # Default: 1825d
   # lifetime:
 
@@ -395,7 +398,7 @@ local:
   # Default: 2380
   peerPort: 2380
 
-  # Added to the ports of each further member.
+  # Port offset between consecutive local members, e.g. 2379, 2389, 2399.
   # Default: 10
   portStep: 10
 
@@ -428,13 +431,13 @@ aws:
     # Files that are written before etcd is set up.
     # Default: none
     write_files:
-      - # Absolute path. The paths of etcd and of cdktf-etcd are reserved.
+      - # Absolute path of the file that cloud-init writes. Paths that etcd or cdktf-etcd use are not allowed.
         path: /etc/motd.d/etcd
 
         # Text of the file, which is written unchanged.
         content: This machine is a member of an etcd cluster.
 
-        # Octal mode, in quotes. The owner is root.
+        # File permissions as a quoted octal number. The file belongs to root.
         # Default: 0644
         permissions: "0644"
 
@@ -452,7 +455,7 @@ aws:
   # Each member's root volume.
   # Default: 8GiB gp3
   rootVolume:
-    # Size in whole GiB, at least that of the AMI.
+    # Size of the root volume in whole GiB. It must be at least as large as the AMI.
     # Default: 8GiB
     size: 8GiB
 
@@ -484,7 +487,7 @@ aws:
       - cidr: 10.50.3.0/24
         availabilityZone: eu-central-1c
 
-    # ID of an existing VPC; requires `subnets` with IDs. It has no clients by default.
+    # ID of an existing VPC; requires `subnets` with IDs. Clients must be allowed explicitly.
     # Default: a new VPC
     # vpcId:
 
@@ -510,14 +513,14 @@ aws:
     securityGroupIds:
       - sg-0123456789abcdef0
 
-    # Confirms `0.0.0.0/0`, or another range larger than a /8, in `cidrs`.
+    # Must be true if `cidrs` allows clients from `0.0.0.0/0`, or from any range larger than a /8.
     # Default: false
     openToEveryone: false
 
-  # Scrapers, e.g. Prometheus, that may connect only to `etcd.metricsPort`.
+  # Who may scrape `etcd.metricsPort`, e.g. Prometheus; opens nothing else.
   # Default: only the clients
   metricsAccess:
-    # IPv4 ranges that may connect to the metrics port, each at most a /8.
+    # IPv4 ranges that may connect to the metrics port, each no larger than a /8.
     # Default: none
     cidrs:
       - 10.60.0.0/24
@@ -530,12 +533,12 @@ aws:
   # Each member's data volume.
   # Default: 20GiB gp3, 3000 IOPS, 125 MiB/s
   dataVolume:
-    # Size in whole GiB: at least twice `etcd.settings.quotaBackendBytes`, and 4.5 times for hourly backups. You can
-    # increase it while etcd is running, but not decrease it.
+    # Size of each data volume in whole GiB. It needs at least twice `etcd.settings.quotaBackendBytes`, or 4.5 times
+    # that quota with hourly backups. You can increase the size while etcd is running, but not decrease it.
     # Default: 20GiB
     size: 20GiB
 
-    # IOPS, within the limits of gp3.
+    # Provisioned IOPS of each member's EBS data volume, within gp3's limits.
     # Default: 3000
     iops: 3000
 
@@ -543,8 +546,8 @@ aws:
     # Default: 125
     throughputMiBps: 125
 
-    # ARN of a KMS key, not of an alias: EBS returns the key's ARN, and Terraform replaces the volume if the ARN
-    # differs.
+    # ARN of the KMS key that encrypts the data volumes. Aliases are rejected: EBS reports the key's ARN, so
+    # Terraform would see a difference and replace the volume.
     # Default: the account's default EBS key
     kmsKeyId: arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab
 
@@ -556,7 +559,7 @@ aws:
   # The cluster's bucket for certificates, the etcd tarball, the members' status and the backups.
   # Default: a new bucket with its own KMS key
   bucket:
-    # Name of the bucket.
+    # Name of the cluster's S3 bucket.
     # Default: `etcd-<name>-<account>-<region>`
     name: acme-etcd-full
 
@@ -568,14 +571,14 @@ aws:
   # Default: spread
   placement: spread
 
-  # EC2's termination protection. Plans that replace or destroy an instance fail: first deploy with `false`, then
-  # replace or destroy it.
+  # EC2's termination protection. If enabled, plans that replace or destroy an instance fail, so deploy with
+  # `false` first.
   # Default: false
   terminationProtection: true
 
-  # Terraform's `prevent_destroy` for data volumes and network interfaces: plans that would destroy one, or change
-  # a member's address, fail. The bucket is also protected. To destroy the cluster, deploy once with `false`, then
-  # destroy.
+  # Sets Terraform's `prevent_destroy` on data volumes and network interfaces. Plans fail if they would destroy
+  # one or change a member's address. The bucket is also protected. Before destroying the cluster, deploy once
+  # with `false`.
   # Default: true
   preventDestroy: true
 
@@ -599,21 +602,21 @@ aws:
     # contain.
     domain: etcd.example.internal
 
-    # ID of an existing private zone.
+    # ID of an existing Route 53 private hosted zone.
     # Default: a new zone for the members' VPC
     zoneId: Z0123456789ABCDEFGHIJ
 
-  # Terraform's state in S3, with a lock file. Requires Terraform 1.10 or OpenTofu 1.10.
+  # Stores Terraform's state in S3, with a lock file. Requires Terraform 1.10 or OpenTofu 1.10.
   # Default: a file in the project's folder
   state:
-    # Name of an existing bucket. Versioning is recommended.
+    # Name of an existing S3 bucket for the Terraform state. Versioning is recommended.
     bucket: acme-terraform-state
 
-    # Key of the state in the bucket.
+    # S3 key of the Terraform state file.
     # Default: `cdktf-etcd/<name>-aws.tfstate`
     key: etcd/full.tfstate
 
-    # Region of the bucket.
+    # Region of the S3 bucket for the Terraform state.
     # Default: `aws.region`
     region: eu-central-1
 
@@ -621,8 +624,8 @@ aws:
     # Default: the bucket's own encryption
     kmsKeyId: arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab
 
-  # Tags for all resources, in addition to `Name`, `etcd-cluster` and `etcd-member`. At most 45 tags, with
-  # letters, digits, spaces and `_.:/=+-@`.
+  # Tags for all resources, in addition to cdktf-etcd's own tags. At most 45 tags, with letters, digits, spaces
+  # and `_.:/=+-@`.
   # Default: {}
   tags:
     team: platform
@@ -641,23 +644,23 @@ aws:
   # Default: /
   # rolePath:
 
-  # ARNs of further IAM policies for the members' roles, e.g. to encrypt the sessions of Session Manager with a
-  # KMS key.
+  # ARNs of additional IAM policies for the members' roles, e.g. to encrypt Session Manager sessions with a KMS
+  # key.
   # Default: none
   # rolePolicyArns:
 
-# `true` creates the users `root` and `operator` and those that members need, and enables authentication. It
-# needs the certificates of `cdktf-etcd pki`. `false` disables it. After a plain `cdktf deploy`, run `cdktf-etcd
-# roll`.
+# `true` enables etcd authentication, and creates the users `root`, `operator` and any that members need. This
+# requires certificates from `cdktf-etcd pki`. `false` disables authentication. After a plain `cdktf deploy`,
+# run `cdktf-etcd roll`.
 # Default: authentication stays as it is; a new cluster has none
 # auth:
 
-# Verifies the cluster at the end of `cdktf deploy` and `up`, which fail if it is unhealthy or unreachable. The
-# check needs the operator's key and a way to the members. Even with `false`, commands that start or change
-# members of an existing cluster wait until it is healthy.
+# Ends `cdktf deploy` and `up` with a health check, which fails if the cluster is unhealthy or unreachable. The
+# check needs the `operator` client key and network access to the members. Even with `false`, commands that
+# start or change an existing cluster's members wait until it is healthy.
 # Default: true
 # postDeployCheck:
 
-# Settings for the target `ssh`.
+# Settings for deploying to your own machines with `target: ssh`.
 # Default: those of your SSH configuration
 # ssh:

@@ -14,7 +14,8 @@ export async function alarmsIn({ file }: Snapshot): Promise<Set<"CORRUPT" | "NOS
 }
 
 /**
- * Disarms the alarms that came with a backup. They belong to members that no longer exist, but still block requests.
+ * Disarms the etcd alarms that a restored cluster inherited from its backup. These alarms would block requests,
+ * although the members that raised them no longer exist.
  *
  * @throws {EndpointProblem}
  */

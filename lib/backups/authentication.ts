@@ -27,8 +27,10 @@ export interface Operator {
   readonly name: string | undefined;
   readonly hasPassword: boolean;
   /**
-   * Returns shell commands that grant the root role to the etcd user `operator`, given the users in the backup. Empty
-   * unless `cdktf-etcd pki` manages the cluster's certificates.
+   * Returns shell commands that grant the root role to the etcd user `operator`. Returns none if the cluster's
+   * certificates are not managed by `cdktf-etcd pki`.
+   *
+   * @param users the user names in the backup; if `operator` is missing, the commands also create it
    */
   readonly grantRoot: (users: readonly string[]) => readonly string[];
 }
@@ -66,10 +68,10 @@ function decodeUser(value: Buffer): User {
 }
 
 /**
- * Reads the users and roles of a running member. Unless there are no users, it downloads a snapshot for this, because
- * etcd's auth API does not return password hashes, and needs a quorum.
+ * Reads the current etcd users and roles from a running member, normally by downloading a snapshot of its database.
+ * etcd's auth API is not enough, because it omits password hashes and needs a quorum.
  *
- * @returns undefined if the member's database is damaged
+ * @returns undefined if the downloaded snapshot cannot be read, e.g. because the database is damaged
  * @throws {EndpointProblem}
  */
 export async function presentAuthentication(

@@ -21,8 +21,8 @@ export interface BackupFacts {
   readonly time: string;
   readonly member: string;
   /**
-   * Revision up to which the backup has all writes. A backup with more than `MAX_INSPECTED_KEYS` keys may contain a few
-   * newer writes too, because its revision can be read before the snapshot is taken.
+   * The etcd revision of the backup. For an hourly backup with over 200,000 keys, this is a lower bound, because it is
+   * read just before the snapshot is taken.
    */
   readonly revision: number;
   /** Number of keys. Before etcd 3.6, this may include old revisions and internal entries. */
@@ -32,9 +32,9 @@ export interface BackupFacts {
 
 /** An etcd snapshot with its checksum, compressed with gzip. */
 export interface Backup extends BackupFacts {
-  /** Identifies the backup in its store, e.g. a path. Users see {@link backupName}. */
+  /** The backup's ID within the backup store, e.g. a file path. Messages show {@link backupName} instead. */
   readonly id: string;
-  /** Compressed size. */
+  /** Size of the compressed backup file. */
   readonly sizeBytes: number;
 }
 
@@ -62,8 +62,8 @@ export function parseBackupName(name: string): BackupFacts | undefined {
 }
 
 /**
- * Whether `known` and `given` describe the same backup: same revision, key count and time. The time is ignored if
- * `given` is an imported file, because it may be the file's modification time, which changes with each download.
+ * Whether two backups are the same: equal in revision, key count and time. If `given` is a user-supplied file, times
+ * are not compared, because downloading a file changes its timestamp.
  */
 export const isSameBackup = (known: BackupFacts, given: BackupFacts): boolean =>
   known.revision === given.revision &&
@@ -72,7 +72,7 @@ export const isSameBackup = (known: BackupFacts, given: BackupFacts): boolean =>
 
 /** Storage for one cluster's backups, such as a folder or an S3 bucket. Its methods fail with `ExternalError`. */
 export interface BackupStore {
-  /** The store's folder or URL, for messages. */
+  /** The folder or URL where the backups are stored, as shown in messages. */
   readonly location: string;
   /** Lists the backups, in any order. */
   list(): Promise<readonly Backup[]>;
@@ -105,25 +105,25 @@ export interface Restore {
   /**
    * How far the restore has progressed.
    *
-   * - `stopping`: the new data is prepared. Members may be stopped, and all have their old data.
-   * - `switching`: members may have the new data.
+   * - `stopping`: the new data directories are ready, but not yet in use. Members may be stopped.
+   * - `switching`: the data directories are being swapped, so some members may already have the restored data.
    */
   readonly phase: "stopping" | "switching" | "done";
   /**
-   * Whether this restore supersedes one that was interrupted while it swapped the data directories. If so, the members
-   * may not all have the same data.
+   * Whether an earlier restore was interrupted while swapping the data directories, and this restore replaces it. In
+   * that case, the members may start out with different data.
    */
   readonly replacesUnfinished?: boolean | undefined;
   /** Name of the pre-restore backup, which holds the replaced data. Restoring that backup undoes this restore. */
   readonly undo?: string | undefined;
   /**
-   * Name of the pre-restore backup that was taken while the members were still running. It lacks any writes between
-   * that snapshot and their shutdown.
+   * Name of the safety backup of the old data, taken while the members were still running. Writes made between this
+   * backup and their shutdown for the restore are not in it.
    */
   readonly liveUndo?: string | undefined;
   /** Whether the pre-restore backup is skipped (`--without-undo`). The old data directories are still kept. */
   readonly withoutUndo?: boolean | undefined;
-  /** The stopped members' databases that may be newer than the pre-restore backup, newest first. */
+  /** The stopped members' database files that may contain writes missing from the pre-restore backup, newest first. */
   readonly unsaved?: readonly OldDatabase[] | undefined;
   /**
    * Whether the pre-restore backup may lack the last writes, because members were killed or their databases are
@@ -131,13 +131,13 @@ export interface Restore {
    */
   readonly undoMayLackWrites?: boolean | undefined;
   /**
-   * Name of the backup of the original data, if this restore follows one or more interrupted restores. It is the
-   * pre-restore backup that the first of them took.
+   * Name of the backup that holds the data from before the first restore attempt. Set only if that attempt was
+   * interrupted, and this restore follows it, possibly after further interrupted attempts.
    */
   readonly firstUndo?: string | undefined;
 }
 
-/** The file `member/snap/db` of a member that a restore has stopped. */
+/** Describes a stopped member's existing database file (`member/snap/db`), whose data a restore replaces. */
 export interface OldDatabase {
   readonly member: string;
   /**
@@ -149,7 +149,7 @@ export interface OldDatabase {
   readonly revision?: number | undefined;
 }
 
-/** Parses the etcd revision that a script on a member's machine (`last_revision`) prints; undefined if invalid. */
+/** Parses a script's output, such as `"3214\n"`, as an etcd revision. Returns undefined if it is not one. */
 export const parseRevision = (output: unknown): number | undefined =>
   typeof output === "string" && /^\d{1,15}\s*$/.test(output) ? Number(output) : undefined;
 
@@ -175,13 +175,16 @@ export function stopStateOf(names: readonly string[]): StopState {
 /**
  * The operations on the members' machines that a restore needs. Each target (local, SSH, AWS) implements them.
  *
- * A restore calls `prepare`, `stop` and `start`, and after each one saves its new phase with `write`: `stopping`,
- * `switching`, `done`. If the pre-restore backup lacks writes, it then calls `copyOldDatabase` to back them up, and
- * `write` again. If no member with a quorum provided a pre-restore backup, `copyOldDatabase` directly follows `stop`.
+ * A restore calls them in this order, and saves its progress with `write` after each step:
  *
- * After an interruption in the phase `switching`, the next run repeats `start`. In any other phase, or for a different
- * backup, it starts over with a new cluster token. Before that, it may call `copyOldDatabase` and `write` to complete
- * the interrupted run's pre-restore backup.
+ * 1. `prepare` creates the new data directories. The saved phase is then `stopping`.
+ * 2. `stop` stops the members. The phase is then `switching`.
+ * 3. `start` starts them with the restored data. The phase is then `done`.
+ * 4. `copyOldDatabase` fetches any writes that the pre-restore backup missed. It can also run right after `stop`,
+ *    e.g. if the cluster had no quorum.
+ *
+ * A restore that was interrupted in the phase `switching` resumes at `start`. Otherwise, a new restore begins with a
+ * new cluster token, and may first run step 4 for the previous one.
  */
 export interface RestoreMachines {
   /** The members to restore. @default - those of the definition */
@@ -196,7 +199,8 @@ export interface RestoreMachines {
   prepare(restore: Restore, snapshot: Snapshot): Promise<void>;
   /**
    * Stops all members, the leader last, including members that are no longer in the definition. Returns how each one
-   * shut down, and its database's revision. The cluster is down by then, so this must not scan whole databases.
+   * shut down, and its last revision. To keep the outage short, implementations must find that revision without
+   * scanning the whole database.
    */
   stop(restore: Restore): Promise<readonly StoppedMember[]>;
   /**

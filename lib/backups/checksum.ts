@@ -10,8 +10,8 @@ import { readBytes } from "./database-format";
 const FIRST_BYTES = 4096;
 
 /**
- * Size of a snapshot's checksum. `etcdctl snapshot save` appends the sha256 of the database, whose size is a multiple
- * of 512: etcdutl/snapshot/v3_snapshot.go.
+ * Size of the SHA-256 checksum at the end of an etcd snapshot. The database before it is a multiple of 512 bytes long:
+ * see etcdutl/snapshot/v3_snapshot.go.
  */
 const CHECKSUM_BYTES = 32;
 const SECTOR_BYTES = 512;
@@ -26,7 +26,7 @@ export const isDatabase = (start: Buffer): boolean =>
   start.length >= MAGIC_AT + 4 && start.readUInt32LE(MAGIC_AT) === MAGIC;
 
 /**
- * Length of the last field of a gzip file, which holds the size of the content: `ISIZE` in
+ * Length of a gzip file's last field, which holds the uncompressed size: `ISIZE` in
  * https://www.rfc-editor.org/rfc/rfc1952#section-2.3.1
  */
 export const GZIP_SIZE_BYTES = 4;
@@ -34,8 +34,8 @@ export const GZIP_SIZE_BYTES = 4;
 const PAGE_BYTES = 4096;
 
 /**
- * Whether the last 4 bytes of a gzip file, which hold the uncompressed size, fit an etcd snapshot: whole pages plus a
- * checksum. This is a cheap test for truncation, which about one in 4096 truncated files passes by chance.
+ * Whether a gzipped etcd snapshot looks complete, judging only by its last 4 bytes. These hold the uncompressed size,
+ * which must be whole database pages plus a checksum. About one in 4096 truncated files passes by chance.
  */
 export const isEndOfSnapshot = (end: Buffer): boolean =>
   end.length === GZIP_SIZE_BYTES && end.readUInt32LE() % PAGE_BYTES === CHECKSUM_BYTES;

@@ -13,8 +13,8 @@ const PAGE = { flags: 8, count: 10, overflow: 12, elements: 16 };
 const ELEMENT = { position: 4, keySize: 8, valueSize: 12, child: 8, end: 16 };
 const BRANCH_FLAG = 1;
 /**
- * Byte offset of the page that a small ("inline") bbolt bucket embeds after its header. The header starts with the ID
- * of the bucket's root page, which is 0 for an inline bucket.
+ * Byte offset at which the contents of an inline bbolt bucket start, right after the bucket's header. An inline bucket
+ * is one too small for a page of its own, so its header has the root page ID 0.
  */
 const INLINE_PAGE = 16;
 
@@ -22,14 +22,14 @@ const INLINE_PAGE = 16;
 export const readBytes = (file: string, start: number, bytes: number): Promise<Buffer> =>
   buffer(createReadStream(file, { start, end: start + bytes - 1 }));
 
-/** Returns the minimum size of a complete database file, according to its first meta page. */
+/** Returns the minimum size of a complete bbolt database file, read from its first bytes (`start`). */
 export const usedBytes = (start: Buffer): number =>
   start.readUInt32LE(META.pageSize) * Number(start.readBigUInt64LE(META.pageCount));
 
 /**
  * Reads all entries of a top-level bucket in a bbolt file.
  *
- * @returns the values by their keys in Latin-1; empty if there is no such bucket
+ * @returns a map from each key, decoded as Latin-1, to its value; empty if there is no such bucket
  * @throws {RangeError} if the file is damaged
  */
 export async function readBucket(file: string, name: string): Promise<Map<string, Buffer>> {

@@ -6,8 +6,10 @@ import { AccessDeniedError } from "./take";
 import { hasUnsaved, undoAdvice, type UndoContext } from "./undo";
 
 /**
- * Returns why restoring a backup is probably a mistake, or undefined if it is not. Either the previous restore (`last`)
- * has already restored it, or it is an incomplete backup of the data that `last` replaced.
+ * Returns a message if the user is probably restoring a backup by mistake, or else undefined. It detects two cases:
+ *
+ * - The previous restore (`last`) has already restored this backup.
+ * - This is the automatic backup from just before the previous restore, but it lacks the last writes before then.
  */
 export async function findMistake(
   facts: BackupFacts,
@@ -33,8 +35,8 @@ export function mistakeError(mistake: string, last: Restore, context: UndoContex
 }
 
 /**
- * Returns the pre-restore backups of `last` that lack the final writes before the members stopped. A user might try to
- * restore one, because an interrupted run may have printed its name.
+ * Returns the previous restore's incomplete safety backups: backups of the pre-restore data that lack the last writes.
+ * Users may pick one by mistake, because an interrupted restore may have printed its name.
  */
 function incompleteUndos(last: Restore): BackupFacts[] {
   const names = [last.liveUndo, last.undo].filter((name) => name !== last.undo || hasUnsaved(last));
@@ -42,8 +44,8 @@ function incompleteUndos(last: Restore): BackupFacts[] {
 }
 
 /**
- * Whether the cluster serves the restored data with a quorum. If it does not, repeating the restore is allowed, because
- * that may be the only way to recover.
+ * Whether a restored cluster is up: a member has a quorum, and has reached the restore's `revision`. An "access denied"
+ * reply also counts as up. If the cluster is down, the user may restore the same backup again to recover it.
  */
 async function isServing({ revision }: Restore, { withClient, io }: UndoContext): Promise<boolean> {
   try {

@@ -6,8 +6,8 @@ import { futureWarnings, isInFuture, oldestFirst } from "./select";
 import { temporaryFile, withTemporaryFolder } from "./snapshot-file";
 
 /**
- * Largest backup that the `verify` command downloads completely. `verify` may run every minute, so it reads only the
- * end of larger backups. The `maintain` command tests the whole file.
+ * Size of the largest backup that the `verify` command downloads in full. Because `verify` may run every minute, it
+ * checks only the end of a larger backup, and leaves the full test to the `maintain` command.
  */
 const MAX_DOWNLOAD_BYTES = 2 ** 20;
 

@@ -48,7 +48,7 @@ import { offerWithoutUndo, UndoError } from "./undo-error";
 export interface RestoreRequest extends BackupQuery {
   /** Paths of local snapshot or database files to restore from. The file with the highest revision is used. */
   readonly files?: readonly [string, ...string[]] | undefined;
-  /** Whether to begin anew, instead of continuing an unfinished restore or refusing to repeat a finished one. */
+  /** Whether to restore from scratch, even if a restore of this backup is half done or finished (`--start-over`). */
   readonly startOver?: boolean | undefined;
 }
 
@@ -64,9 +64,9 @@ const hasMixedData = (record: Restore | undefined): boolean =>
   record?.phase === "switching" || (record?.phase === "stopping" && record.replacesUnfinished === true);
 
 /**
- * Refuses to run a command while a restore is switching the members' data.
+ * Throws if an unfinished restore may have replaced the data of only some members.
  *
- * @throws {ExternalError} if some members may have the restored data, and others the old
+ * @throws {ExternalError} with the command that finishes the restore
  */
 export function refuseDuringRestore(record: Restore | undefined): void {
   if (record !== undefined && hasMixedData(record)) throw unfinishedRestoreError(record);
@@ -83,7 +83,8 @@ export function unfinishedRestoreError(record: Restore): ExternalError {
  * Restores all members from a backup, or resumes an interrupted restore. The old data directories are kept.
  *
  * @param last the saved progress of the previous restore, read while the caller holds the cluster's lock
- * @throws {UsageError} if it would repeat a finished restore, or restore a pre-restore backup that lacks writes
+ * @throws {UsageError} if the backup is already restored, or is an incomplete safety backup that the previous restore
+ * took. `request.startOver` skips both checks.
  */
 export async function restore(
   request: RestoreRequest,
@@ -131,7 +132,7 @@ export async function restore(
   return finish(stopped, request, context);
 }
 
-/** Does the checks of a restore, and prints what it would change. */
+/** Does a dry run of a restore: checks that the backup can be restored, and prints what would change. */
 export async function dryRunRestore(
   request: RestoreRequest,
   last: Restore | undefined,
@@ -222,8 +223,8 @@ async function unpackLatest(
 }
 
 /**
- * Runs the part of a restore that needs no downtime: creates the new data directories, and backs up the current data.
- * Returns the new restore's parameters, and the outcome of that backup.
+ * Runs the steps of a restore that need no downtime: creating the new data directories, and backing up the current
+ * data. Returns the restore's parameters, and the result of that backup, which may have been skipped.
  */
 async function prepare(
   { snapshot, facts, presentRevision }: Review,
@@ -262,8 +263,8 @@ async function prepare(
 }
 
 /**
- * If the previous restore was interrupted, completes its pre-restore backup, and prints how to undo that restore. This
- * is the last chance, because the new restore overwrites its saved progress.
+ * If an earlier restore was interrupted, completes its pre-restore backup and prints how to undo that restore. Call
+ * this before a new restore overwrites the saved progress.
  */
 async function reportPrevious(previous: Restore, context: Context): Promise<Restore> {
   const hasIncompleteUndo = hasUnsaved(previous) && previous.withoutUndo !== true;
@@ -275,8 +276,8 @@ async function reportPrevious(previous: Restore, context: Context): Promise<Rest
 }
 
 /**
- * Returns `record` unchanged, or throws if a member's old data has already reached the revision planned for the
- * restored cluster. A rerun of the restore then chooses a higher revision if it can.
+ * Checks that the revision planned for the restored cluster is higher than that of the old data, and returns `record`.
+ * Throws otherwise, so that the user can rerun the restore, which then tries a higher revision.
  */
 function requireHigherRevision(record: Restore, databases: readonly OldDatabase[] = []): Restore {
   const undo = parseBackupName(record.undo ?? "");
@@ -292,9 +293,8 @@ function requireHigherRevision(record: Restore, databases: readonly OldDatabase[
 }
 
 /**
- * Stops the members for a restore, and saves its progress. Their last writes are normally backed up after the restore,
- * to shorten the outage. This function backs them up at once if no member with a quorum provided a pre-restore backup,
- * or if a member's revision is unexpectedly high.
+ * Stops the members for a restore, and returns the restore's updated progress. Also backs up any writes that the
+ * pre-restore backup missed, if that cannot safely wait until after the restore.
  */
 async function stop(record: Restore, running: RunningState, context: Context): Promise<Restore> {
   const { machines, signal } = context;
@@ -310,6 +310,8 @@ async function stop(record: Restore, running: RunningState, context: Context): P
   const unsaved = newerThan(running, databases);
   let stopped: Restore = { ...record, unsaved, undoMayLackWrites: clean < quorum(clean + killed) };
 
+  // The final writes are normally backed up after the restore, to shorten the outage. That requires a pre-restore
+  // backup from a member with a quorum, and no unexpectedly high revision.
   const canWait =
     running.isCurrent === true && unsaved.every(({ revision = 0 }) => revision < record.revision);
   if (record.withoutUndo === true) {
@@ -360,7 +362,7 @@ async function finish(record: Restore, { startOver }: RestoreRequest, context: C
   return result;
 }
 
-/** Runs `step`. If it fails or is interrupted, appends `advice` to the error's suggested fix (`remedy`). */
+/** Runs `step`. If it is interrupted or fails with a user-facing error, adds `advice` to the suggested fix. */
 async function withAdvice<T>(advice: string, { signal }: RestoreContext, step: () => Promise<T>): Promise<T> {
   try {
     return await step();

@@ -39,8 +39,8 @@ export interface RestoreContext extends BackupContext, TimeLimit {
 
 export interface RestoredUsers {
   /**
-   * Checks the backup's etcd users before the restore, and prints which applications will lose access. Throws if the
-   * users conflict with those that `auth: true` in the definition requires.
+   * Checks the backup's etcd users before the restore, and prints which applications will lose access. Throws if an
+   * application seems to have taken a user name that cdktf-etcd needs for itself (only with `auth: true`).
    */
   review(snapshot: Snapshot, present?: Authentication): Promise<void>;
   /** Sets up authentication in the restored cluster if the definition has `auth: true`. */
@@ -115,8 +115,8 @@ export async function review(
 }
 
 /**
- * Defragments a snapshot that fills at least half of the quota, and throws if it then does not fit the quota. etcd's
- * quota counts the free pages of the file, which a snapshot keeps.
+ * Returns a snapshot that fits etcd's storage quota, or throws. A snapshot of at least half the quota is defragmented
+ * first, because its free pages count against the quota too.
  */
 async function fitIntoQuota(original: Snapshot, context: RestoreContext): Promise<Snapshot> {
   const { cluster, tools, onLine } = context;

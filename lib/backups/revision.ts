@@ -4,8 +4,8 @@ import { backupName, MAX_REVISION, type Backup, type Restore } from "./backup";
 import type { RestoreContext, Review } from "./review";
 
 /**
- * A safe distance between the last known revision and that of a restored cluster, as recommended in
- * https://etcd.io/docs/v3.6/op-guide/recovery/.
+ * Safety margin that a restore may add to the last known etcd revision, so that clients do not see revisions go back.
+ * The value is recommended in https://etcd.io/docs/v3.6/op-guide/recovery/.
  */
 const REVISION_GAP = 1_000_000_000;
 /** The number of revisions that three years of 10,000 writes per second create. Used as a safety margin. */
@@ -16,9 +16,9 @@ const MAX_WARNINGS = 10;
 const leavesRoom = (revision: number): boolean => revision + YEARS_OF_WRITES <= MAX_REVISION;
 
 /**
- * Returns the revision at which a restored cluster starts, always above `highestKnown`. It is normally derived from the
- * clock, at 100,000 revisions per second. etcd cannot write that fast, so the result exceeds the old cluster's last
- * revision even if that is unknown.
+ * Returns the etcd revision at which a restored cluster starts, always above `highestKnown`. It normally comes from the
+ * clock: 100,000 revisions per second since the start of 2025. etcd cannot write that fast, so the result exceeds the
+ * old cluster's revision even if that is unknown.
  */
 export function restoredRevision(highestKnown: number, now = Date.now()): number {
   const byClock = (now - Date.UTC(2025, 0)) * 100;
@@ -26,16 +26,17 @@ export function restoredRevision(highestKnown: number, now = Date.now()): number
 }
 
 /**
- * Whether a restored cluster can start above `revision`, and still run for years before its revision outgrows the 15
- * digits that backup file names allow.
+ * Whether an etcd revision is low enough for a restore, which must start the cluster at a higher revision. That higher
+ * revision, plus years of writes, must fit the 15 digits that backup file names have for it.
  */
 export function canBeExceeded(revision = 0): boolean {
   return leavesRoom(restoredRevision(revision));
 }
 
 /**
- * Chooses the restored cluster's revision: above those of the members, the last restore, the snapshot and the stored
- * backups. An implausibly high revision in a backup's file name is ignored with a warning, because it may be forged.
+ * Chooses the etcd revision at which the restored cluster starts. It is higher than any revision known from the
+ * members, the last restore, the snapshot and the stored backups. An implausibly high revision in a backup's file name
+ * is ignored with a warning, because it may be forged.
  *
  * @throws {ExternalError} if the revision is too close to the 15-digit limit of backup file names
  */
@@ -65,7 +66,10 @@ export async function chooseRevision(
   });
 }
 
-/** Returns the highest revision known to an earlier restore: the one it assigned, or one in the data it replaced. */
+/**
+ * Returns the highest etcd revision known from an earlier restore, in either the restored data or the replaced data.
+ * Ignores implausibly high revisions in the replaced data, because they may be forged.
+ */
 function highestSeenBy(restore: Restore, backups: readonly Backup[]): number {
   const undo = backups.filter((backup) => backupName(backup) === restore.undo);
   const found = [...undo, ...(restore.unsaved ?? [])];

@@ -6,8 +6,8 @@ import type { StepProgress } from "../common/heartbeat";
 import { humanizeBytes } from "../common/messages";
 
 /**
- * Minimum snapshot size for printing a message when its download starts. Smaller snapshots arrive within seconds, even
- * through a tunnel.
+ * Snapshot size from which a download prints "receiving a snapshot". Smaller downloads need no message, because they
+ * take only seconds, even through a tunnel.
  */
 const ANNOUNCED_BYTES = 1_000_000;
 

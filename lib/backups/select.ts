@@ -18,7 +18,7 @@ export async function oldestFirst(store: BackupStore): Promise<Backup[]> {
   );
 }
 
-/** How far in the future a backup may be dated. Clocks that differ by more are wrong. */
+/** How far in the future a backup's timestamp may be, to allow for clock differences between machines. */
 const MAX_CLOCK_SKEW_MS = 300_000;
 
 /**
@@ -27,7 +27,7 @@ const MAX_CLOCK_SKEW_MS = 300_000;
  */
 export const isInFuture = ({ time }: Backup): boolean => Date.parse(time) > Date.now() + MAX_CLOCK_SKEW_MS;
 
-/** Returns one warning for all backups that are dated in the future; empty if there are none. */
+/** Returns a single warning about the backups that are dated in the future, or an empty list if there are none. */
 export function futureWarnings(backups: readonly Backup[]): { message: string; remedy: string }[] {
   const ignored = backups.filter(isInFuture);
   return ignored.slice(0, 1).map((first) => ({
@@ -38,7 +38,8 @@ export function futureWarnings(backups: readonly Backup[]): { message: string; r
 }
 
 /**
- * Returns the backup with the given name, or else the latest regular one up to `at`.
+ * Returns the backup called `name`. Without `name`, returns the latest backup taken no later than the time `at`,
+ * ignoring special kinds such as `"before-restore"`.
  *
  * @throws {ExternalError} if no backup matches
  */
@@ -72,8 +73,8 @@ export function formatCount(count: number, noun: string): string {
 }
 
 /**
- * Parses the value of `--at`. Times without an offset are in UTC, like those in the list of backups. A time without a
- * date is within the last 24 hours.
+ * Parses the time given with `--at`, such as `2026-12-25T14:05`. The default zone is UTC, as in the list of backups. A
+ * time without a date, such as `14:05`, means its most recent occurrence.
  *
  * @throws {UsageError}
  */

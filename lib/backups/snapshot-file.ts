@@ -23,8 +23,8 @@ import { UndoError } from "./undo-error";
 /** Timeout for running etcdutl or etcd on a snapshot, long enough for the largest databases. */
 export const TOOL_TIMEOUT_MS = 3_600_000;
 /**
- * Disk space that testing a backup in a temporary etcd needs, besides the copies of the database. etcd allocates two
- * write-ahead log files of 64 MB, and 16 MiB at the end of its database.
+ * Extra disk space for testing a backup in a temporary etcd, on top of the database copies. It covers what etcd
+ * preallocates: two write-ahead log files of 64 MB, and 16 MiB at the end of its database.
  */
 const OVERHEAD_BYTES = 150_000_000;
 /** Buffer size for reading and compressing. With the default of 16 KiB, zlib mostly waits for the event loop. */
@@ -48,11 +48,11 @@ export interface Snapshot {
   readonly sizeBytes: number;
   /** Version of the file format, e.g. `3.6.0`. Releases before 3.6 do not write it. */
   readonly version: string | undefined;
-  /** Whether this copy was defragmented, so that it differs from the stored backup. @default false */
+  /** Whether this local snapshot file was defragmented, and so differs from the original backup. @default false */
   readonly isDefragmented?: boolean;
 }
 
-/** Whether `version` has a newer minor version than the given etcd binaries, which then cannot load its data. */
+/** Whether data from etcd `version` is too new for the given etcd binaries, e.g. 3.6 data for 3.5 binaries. */
 export const isNewerThanTools = (version: string | undefined, { release }: EtcdTools): boolean =>
   version !== undefined &&
   parseRelease(version) !== undefined &&
@@ -104,8 +104,9 @@ export function explainFileError(what: string, error: unknown): unknown {
 }
 
 /**
- * Checks that the temporary folder has room for a restore: twice the size of the current database or of the backup,
- * whichever is larger. That covers a file and its gzipped copy, even if the data does not compress.
+ * Checks that the temporary folder has room for a restore. It needs 150 MB plus twice the size of the current database
+ * or of the backup, whichever is larger. The factor of two covers a file and its gzipped copy, even if the data does
+ * not compress.
  *
  * @param databaseBytes size of the cluster's current database
  * @param backup the unpacked backup, if it is already in the folder; it counts as one of the two copies
@@ -164,8 +165,8 @@ export async function unpack(source: string, label: string, workspace: Workspace
 }
 
 /**
- * Verifies an uncompressed snapshot file, and returns its revision, key count and size. A plain copy of etcd's database
- * file has no checksum, so one is appended to `file`.
+ * Verifies an uncompressed snapshot file, and returns its revision, key count and size. Also accepts a plain copy of
+ * etcd's database file, and turns it into a snapshot by appending a checksum.
  */
 export async function checkSnapshot(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
   const { signal } = workspace;
@@ -274,7 +275,7 @@ export function restoreFlags(
   ];
 }
 
-/** Runs `etcdutl snapshot restore`. */
+/** Creates an etcd data directory by running `etcdutl snapshot restore`. `label` is used in error messages. */
 export async function createDataDir(
   label: string,
   args: readonly string[],

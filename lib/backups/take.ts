@@ -58,10 +58,7 @@ export interface SourceMember {
   readonly sizeBytes: number;
   /** Whether the member served a linearizable read, which proves that it has every acknowledged write. */
   readonly hasQuorum: boolean;
-  /**
-   * Whether the member's data may be corrupt. True if a CORRUPT alarm names the member, or if there is an alarm or hash
-   * mismatch in the cluster and no majority confirms this member's hash.
-   */
+  /** Whether the member's data may be corrupt, judging by CORRUPT alarms and by comparing the members' data hashes. */
   readonly isSuspect?: boolean;
   /** Hash of the member's data, equal for members with the same data; `undefined` if unknown. */
   readonly hash?: number | undefined;
@@ -72,9 +69,8 @@ export class AccessDeniedError extends ExternalError {}
 export const PROBE_KEY = Buffer.from("health");
 
 /**
- * Returns the members that respond, with the best one to back up first. It prefers members with no sign of corruption,
- * then those with a quorum, then the highest revision. To detect corruption it compares data hashes, but for large
- * databases only during a CORRUPT alarm.
+ * Returns the members that respond, sorted so that the best source for a backup comes first. It prefers members with no
+ * sign of corruption, then members with a quorum, then the highest revision.
  *
  * @throws {EndpointProblem} if no member responds
  * @throws {AccessDeniedError}
@@ -83,6 +79,7 @@ export async function sourceMembers({ all }: ClusterClient): Promise<[SourceMemb
   const answers = await Promise.all(all.map((member) => settle(describeMember(member))));
   const found = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
 
+  // This compares data hashes to detect corruption. Large databases are hashed only during a CORRUPT alarm.
   const { members, sound, differ, alarms } = await compareData(
     found.map(({ client }) => client),
     { onNotice: printNotice },
@@ -132,8 +129,8 @@ async function describeMember(client: MemberClient): Promise<SourceMember> {
 export const backupTime = (date = new Date()): string => `${date.toISOString().slice(0, 19)}Z`;
 
 /**
- * Downloads a member's snapshot, verifies it, and adds it to the backup store. If the member's data may be corrupt, the
- * backup gets the kind `suspect`, unless `wantedKind` is `before-restore`.
+ * Downloads a member's snapshot, verifies it, and adds it to the backup store. A backup of possibly corrupt data is
+ * labeled `suspect` instead of `wantedKind`, but `before-restore` backups keep their label.
  */
 export async function takeBackup(
   { client, name, release, isSuspect = false }: SourceMember,

@@ -30,7 +30,7 @@ export type UndoContext = RestoreContext & { readonly io: typeof UNDO_IO };
  */
 const READ_ERROR = /(i\/o|input\/output) error/i;
 
-/** Maximum attempts to query the members while all of them time out: 15 s in total with the default call timeout. */
+/** Maximum attempts to reach a member for the pre-restore backup: 15 s in total with the default call timeout. */
 const STALL_ATTEMPTS = 3;
 
 export interface RunningState extends Pick<Restore, "undo"> {
@@ -50,7 +50,7 @@ export const revisionOf = (undo: Restore["undo"]): number => parseBackupName(und
 /** Returns a database's revision for sorting. An unknown revision ranks highest, because it may be the newest. */
 const rankOf = ({ revision = Number.MAX_SAFE_INTEGER }: OldDatabase): number => revision;
 
-/** Returns the databases that may be newer than the pre-restore backup, newest first. Skips corrupt members. */
+/** Returns the members' databases that may be newer than the pre-restore backup, newest first, except corrupt ones. */
 export function newerThan({ undo, corrupt }: RunningState, databases: readonly OldDatabase[]): OldDatabase[] {
   return databases
     .filter((database) => !corrupt.includes(database.member) && rankOf(database) > revisionOf(undo))
@@ -70,12 +70,12 @@ export function undoError(cause: unknown): unknown {
     : error;
 }
 
-/** Whether an error means that a member timed out. A password login that times out is reported as `no-quorum`. */
+/** Whether an error is a member's timeout. `no-quorum` counts too, because a timed-out password login reports it. */
 const isTimeout = (error: unknown): boolean =>
   error instanceof EndpointProblem && (error.kind === "timed-out" || error.kind === "no-quorum");
 
 /**
- * Returns the members that can provide a backup (`sourceMembers`), and retries if all of them time out.
+ * Returns the members from which the pre-restore backup can be taken. Retries if no member responds in time.
  *
  * Timeouts are likely here: the restore has just written to every member's disk, and in etcd 3.6 even a status request
  * waits for a busy disk. Rerunning the restore would only cause the same load again.
@@ -116,17 +116,23 @@ export async function saveRunningState(context: UndoContext): Promise<RunningSta
 }
 
 interface FinalState {
-  /** The restore's progress, updated with the newest pre-restore backup, even after a failure. The caller saves it. */
+  /**
+   * The restore's progress record, for the caller to save. It names the newest backup of the pre-restore data, and is
+   * set even if a later backup attempt has failed.
+   */
   readonly record: Restore;
-  /** The error that prevented the backup of the stopped members' last writes. Not set for a damaged database. */
+  /**
+   * The error, if a restore stopped the members and then failed to back up their final writes. A damaged database
+   * causes only a warning.
+   */
   readonly failure?: unknown;
 }
 
 /**
- * Backs up the last writes before a restore: stores the newest usable database of the stopped members (`unsaved`) as
- * the new pre-restore backup. Failures are returned in the result; only an interruption throws.
+ * Saves the last writes before a restore, by backing up the newest usable database among the stopped members. If that
+ * backup fails, the error is returned instead of thrown.
  *
- * @param options.mayBeReplaced whether a machine may already have the restored data
+ * @param options.mayBeReplaced whether the restore may already have replaced a member's database
  */
 export async function saveFinalState(
   { unsaved = [], ...record }: Restore,
@@ -180,8 +186,8 @@ export async function saveFinalState(
 }
 
 /**
- * Takes the backups that follow a restore: one of the replaced data if the pre-restore backup lacks writes, and one of
- * the restored cluster. Prints how to undo the restore, and returns its updated progress.
+ * Backs up the restored cluster, and prints how to undo the restore. If the pre-restore backup missed the final writes,
+ * first backs up the data that the restore replaced. Returns the restore's updated progress.
  */
 export async function saveBothStates(done: Restore, context: UndoContext): Promise<Restore> {
   const { machines, io, signal, onLine } = context;
@@ -224,8 +230,8 @@ export async function saveBothStates(done: Restore, context: UndoContext): Promi
 }
 
 /**
- * Backs up the last writes to the data that the previous restore replaced, if that restore did not get to it. A failure
- * is only a warning, because the user may be restoring again after losing those disks.
+ * Backs up the data that the previous restore replaced, if its pre-restore backup missed the final writes. A failure is
+ * only a warning, so that a lost disk cannot block a new restore.
  */
 export async function completeUndo(last: Restore, context: UndoContext): Promise<Restore> {
   if (!hasUnsaved(last) || context.withoutUndo === true) return last;
@@ -275,7 +281,7 @@ export function undoAdvice(record: Restore, context: UndoContext, which = "this"
   return lines;
 }
 
-/** Returns a line that tells the user where to find the writes that the pre-restore backup lacks; empty if none. */
+/** Returns a message with the location of the pre-restore data directories, if their backup may lack some writes. */
 function laterWritesAdvice(record: Restore, { machines }: UndoContext): string[] {
   if (!hasUnsaved(record)) return [];
   return [`the writes after ${record.undo} are in the old data directories: ${machines.oldDataOf(record)}`];

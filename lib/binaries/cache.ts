@@ -40,8 +40,8 @@ export async function publishFolder(target: string, fill: (folder: string) => Pr
 }
 
 /**
- * Runs `work` with a temporary folder inside `parent`, and deletes that folder afterwards. Its files can be renamed
- * into `parent` atomically, because both are on the same file system.
+ * Runs `work` with a temporary folder, and deletes that folder afterwards. The folder is inside `parent`, so that
+ * `work` can move files to `parent` with an atomic rename.
  */
 export async function withScratchFolder<T>(
   parent: string,

@@ -123,8 +123,10 @@ async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
 }
 
 /**
- * Returns the undici dispatcher that connects to `server`, directly or through a proxy. It is chosen per server,
- * because a redirect can lead to a host in NO_PROXY. Throws on a redirect from HTTPS to HTTP.
+ * Returns the undici dispatcher that connects to `server`, directly or through a proxy. The proxy is chosen per server,
+ * because a redirect can lead to a host in NO_PROXY.
+ *
+ * @param requested the download's original URL; if it is HTTPS and `server` is not, this throws
  */
 function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
   if (requested.protocol === "https:" && server.protocol !== "https:") {

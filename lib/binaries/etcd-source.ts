@@ -17,7 +17,7 @@ export type EtcdProgram = "etcd" | "etcdctl" | "etcdutl";
 
 /** The etcd binary and release that a cluster's members run, or last ran. */
 export interface MemberEtcd {
-  /** The members' etcd release (`3.6.14`), or only its minor version (`3.6`) if any patch release will do. */
+  /** The etcd release that the members need: exact (`3.6.14`), or a minor version (`3.6`) to allow any patch. */
   readonly release: string;
   /** Path of the binary, if known. The file may no longer exist. */
   readonly etcd: string | undefined;
@@ -27,17 +27,17 @@ export interface MemberEtcd {
 
 /** Options for finding or downloading an etcd binary. */
 export interface EtcdSearch {
-  /** The executable to find: etcd, etcdctl or etcdutl. The last two must be in the same folder as an etcd binary. */
+  /** The executable to find: etcd, etcdctl or etcdutl. */
   readonly program: EtcdProgram;
   /** The etcd release (`3.6.14`) or minor version (`3.6`) to find. @default - any supported release */
   readonly release: string | undefined;
-  /** The etcd binary and release that the members run, or last ran. Undefined if the cluster is new. */
+  /** The etcd binary and release that the members run, or last ran. Undefined if unknown, e.g. for a new cluster. */
   readonly members: MemberEtcd | undefined;
-  /** SHA-256 of the release's tarball, from the definition. */
+  /** Expected SHA-256 of the etcd release tarball for each CPU architecture, from the definition's `etcd.sha256`. */
   readonly sha256: Readonly<Partial<Record<Architecture, string>>>;
   readonly downloadBaseUrl: string;
   readonly cacheDir: string;
-  /** This machine's architecture. Undefined if etcd has no releases for it. */
+  /** This machine's CPU architecture. Undefined if it is neither amd64 nor arm64. */
   readonly architecture: Architecture | undefined;
   readonly signal: AbortSignal | undefined;
   /** Prints a progress message. */
@@ -57,7 +57,7 @@ export interface FoundEtcd extends EtcdBinary {
   readonly detail: string;
 }
 
-/** Creates a search result. `source` tells the user where the binary came from. */
+/** Describes an etcd binary that was found. `source` names its origin for the user, e.g. `PATH`. */
 export function foundEtcd(etcd: string, release: string, origin: EtcdOrigin, source: string): FoundEtcd {
   return { etcd, release, origin, detail: `etcd ${release} from ${source}: ${etcd}` };
 }
@@ -67,8 +67,8 @@ export interface SourceAnswer {
   readonly found?: FoundEtcd;
   readonly misses: readonly string[];
   /**
-   * Whether finding no etcd binary in this place is normal, so that the reasons (`misses`) are shown only if the whole
-   * search fails.
+   * Whether to hide this source's "etcd binary not found" messages (`misses`), unless no other source has etcd either.
+   * Set if finding nothing is normal, as with an empty cache.
    *
    * @default false
    */
@@ -78,8 +78,9 @@ export interface SourceAnswer {
 export type EtcdFinder = (search: EtcdSearch) => Promise<SourceAnswer>;
 
 /**
- * Returns why `release` does not match `wanted`, an exact release or a minor version; undefined if it matches. Without
- * `wanted`, any supported release matches.
+ * Returns a message such as `is etcd 3.5.21, not 3.6` if `release` does not match `wanted`, or else undefined.
+ *
+ * @param wanted an exact release, a minor version, or undefined for any supported release
  */
 export function releaseMismatch(release: string, wanted: string | undefined): string | undefined {
   if (wanted !== undefined) {
@@ -106,8 +107,8 @@ export type ReleaseAnswer =
 const VERSION_TIMEOUT_MS = 20_000;
 
 /**
- * Returns a binary's etcd release, or why the binary is unusable. It runs `etcd --version` or `etcdctl version`, which
- * proves that the binary works on this machine.
+ * Runs an etcd, etcdctl or etcdutl binary to read its release. Returns the release, or why the binary is unusable on
+ * this machine.
  */
 export async function readRelease(
   file: string,
@@ -133,7 +134,8 @@ export async function readRelease(
 }
 
 /**
- * Returns the release of a binary, or a problem if the binary does not run or does not match the search.
+ * Returns the release of an etcd binary, e.g. `3.6.14`. Returns a problem instead if the binary does not run, or if its
+ * release is unsupported or not the one that `search.release` asks for.
  *
  * @param known the binary's release, if already known. @default - read from `etcd --version`
  */

@@ -23,7 +23,7 @@ export async function fetchRequestedTarball(options: Progress): Promise<void> {
 }
 
 /**
- * Downloads a release tarball to the project's folder. Terraform then uploads it to the cluster's bucket.
+ * Downloads an etcd release tarball to `file`, so that Terraform can upload it to the cluster's S3 bucket.
  *
  * @throws {ExternalError} if it cannot be downloaded
  */

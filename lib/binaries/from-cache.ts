@@ -21,15 +21,11 @@ export function expectedSha256(search: EtcdSearch, release: string): string | un
   return defined ?? pinnedSha256(release, architecture);
 }
 
-/**
- * Returns the cache folder for the binaries of an etcd release.
- *
- * For release downloads, the folder name contains the expected checksum. Projects share the cache, so this keeps one
- * project's custom tarball from being used by the others. On macOS, the checksum comes from the download mirror, so the
- * name contains a hash of the mirror's URL instead.
- */
+/** Returns the cache folder for the binaries of an etcd release, for example `<cache>/release/3.6.4/amd64-<sha256>`. */
 export function cacheEntry(search: EtcdSearch, origin: CachedOrigin, release: string): string {
   const { cacheDir, architecture, downloadBaseUrl } = search;
+  // Projects share the cache, so the checksum in the name keeps one project's custom tarball from being used by others.
+  // On macOS, the checksum comes from the download mirror, so a hash of the mirror's URL is used instead.
   const checksum =
     process.platform === "linux"
       ? expectedSha256(search, release)
@@ -38,9 +34,7 @@ export function cacheEntry(search: EtcdSearch, origin: CachedOrigin, release: st
   return join(cacheDir, origin, release, `${architecture}${suffix}`);
 }
 
-/**
- * Whether the binary at the path `program` was cached from a tarball whose checksum is not the one `search` expects.
- */
+/** Whether `program` is the path of a cached binary that was unpacked from a tarball with an unexpected checksum. */
 export function hasDifferentChecksum(program: string, search: EtcdSearch): boolean {
   const folder = dirname(program);
   const release = basename(dirname(folder));

@@ -18,8 +18,6 @@ import { cacheEntry } from "./from-cache";
 
 /**
  * Downloads Debian's or Ubuntu's etcd package, and unpacks it into the cache, without root and without installing it.
- * Newer suites such as `unstable` are tried first, because the etcd in this machine's suite may be too old. Their
- * binaries usually run on older systems too.
  */
 export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
   const hasApt = ["apt-get", "dpkg-deb"].every((program) => findOnPath(program).length > 0);
@@ -27,6 +25,8 @@ export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
     return { misses: ["package: apt not found (only Debian and Ubuntu are supported)"] };
   }
 
+  // Newer suites such as `unstable` come first, because the etcd in this machine's suite may be too old. Their binaries
+  // usually run on older systems too.
   const suites = await distributionSuites();
   if (suites.length === 0) return { misses: ["package: apt has no sources for this distribution"] };
 
@@ -47,7 +47,7 @@ export async function fromPackage(search: EtcdSearch): Promise<SourceAnswer> {
 }
 
 type SuiteAnswer = SourceAnswer & {
-  /** The etcd release that the searched Debian or Ubuntu suite offers. */
+  /** The etcd release that apt offers in this version of Debian or Ubuntu, for example `3.5.16`. */
   readonly offered?: string;
 };
 

@@ -50,8 +50,8 @@ function archiveFor({
 }
 
 /**
- * Returns the expected SHA-256 of a release archive. On Linux, it comes from the definition or from this package. On
- * macOS, it is read from the download server's `SHA256SUMS`.
+ * Returns the expected SHA-256 of a release archive. On Linux, it is set in the cluster definition or built into
+ * cdktf-etcd. On macOS, it is read from the download server's `SHA256SUMS`.
  */
 async function checksumOf({ release, name }: Archive, search: EtcdSearch): Promise<string | undefined> {
   if (process.platform === "linux") return expectedSha256(search, release);

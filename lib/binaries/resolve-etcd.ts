@@ -36,7 +36,7 @@ export interface ResolveEtcdOptions {
   readonly release?: string | undefined;
   /** The etcd binary and release that the members run, or last ran. @default - none, as for a new cluster */
   readonly members?: MemberEtcd | undefined;
-  /** SHA-256 of the tarball of `release`, by architecture. @default - the checksum in this package */
+  /** SHA-256 of the tarball of `release`, by architecture. @default - the checksum built into cdktf-etcd */
   readonly sha256?: EtcdSearch["sha256"] | undefined;
   /** Base URL from which releases are downloaded. @default - etcd's own releases */
   readonly downloadBaseUrl?: string | undefined;
@@ -48,7 +48,11 @@ export interface ResolveEtcdOptions {
   readonly offline?: boolean | undefined;
   /** Do not fall back to Debian's or Ubuntu's etcd package, which may be from an unstable suite. @default false */
   readonly withoutPackage?: boolean | undefined;
-  /** Whether the binary is only needed to check a remote cluster's backups. Affects advice in errors. @default false */
+  /**
+   * Whether etcd is needed only to check or restore backups. If so, errors do not suggest changing the members' etcd.
+   *
+   * @default false
+   */
   readonly isForBackups?: boolean;
   /** Whether there is a cluster definition, so that error messages can suggest changing it. @default true */
   readonly hasDefinition?: boolean;
@@ -177,7 +181,10 @@ function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): string {
   return `${joinOr(ways)}${advice}`;
 }
 
-/** Returns advice to add a release's checksum to the definition if the download needs that; otherwise "". */
+/**
+ * Returns advice to add the checksum of `release` to the cluster definition. Returns "" if the checksum is already
+ * known or not needed.
+ */
 function adviceToPin(search: EtcdSearch, release: string): string {
   const { architecture, downloadBaseUrl } = search;
   if (process.platform !== "linux" || architecture === undefined) return "";

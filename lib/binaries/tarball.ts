@@ -19,10 +19,10 @@ export interface CachedTarball {
   readonly from: "cache" | "download";
 }
 
-/** Interval between progress lines. Tarballs of etcd are 20 to 30 MB, which takes minutes on slow connections. */
+/** Interval between progress messages during a download. etcd's 20 to 30 MB can take minutes on a slow connection. */
 const PROGRESS_EVERY_MS = 5_000;
 
-/** Path of a tarball or zip file in the cache. It depends on the checksum only, not on the mirror. */
+/** Returns a download's path in the cache: `<cacheDir>/tarballs/<sha256>.tar.gz`, or `.zip` if `url` is a zip file. */
 export function tarballPath(request: { cacheDir: string; sha256: string; url?: string }): string {
   const { cacheDir, sha256, url } = request;
   const extension = url?.endsWith(".zip") ? ".zip" : ".tar.gz";

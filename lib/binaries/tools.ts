@@ -8,7 +8,7 @@ import { resolveEtcd, resolveProgram, type ResolveEtcdOptions } from "./resolve-
 
 /** The local etcd and etcdutl binaries with which a cluster's backups are checked and restored. */
 export interface EtcdTools extends EtcdBinary {
-  /** Path of etcdutl. Before 3.6, this may be etcdctl. */
+  /** Path of etcdutl. For etcd before 3.6, this may be the path of etcdctl instead. */
   readonly etcdutl: string;
 }
 
@@ -31,7 +31,10 @@ export async function findTools(
   return withEtcdutl(found, source, signal);
 }
 
-/** Returns `found` with the path of a matching etcdutl, downloaded if necessary. Before 3.6, this may be etcdctl. */
+/**
+ * Finds or downloads an `etcdutl` that suits the etcd binary `found`. Returns a copy of `found` with the tool's path
+ * added. Before etcd 3.6, the tool may be `etcdctl`, which has the same snapshot commands.
+ */
 export async function withEtcdutl(
   found: FoundEtcd,
   source: Source,

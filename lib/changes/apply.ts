@@ -36,18 +36,15 @@ interface StepLimits {
 }
 
 interface ApplyOptions extends StepLimits, TimeLimit {
-  /**
-   * State carried over from planning: the restarts that the user requested, and the results of comparing the members'
-   * data. `Machines.observe` does not report these.
-   */
+  /** Information kept from planning: which restarts the user requested, and what the data corruption check found. */
   readonly planned: Pick<ClusterState, "restart" | "corruption" | "compared" | "provenSound">;
   /** Callback that runs before each step, or each group of steps that run together. */
   readonly beforeSteps?: (state: ClusterState) => Promise<void>;
 }
 
 /**
- * Returns the planned steps that can run now. Leaves out steps that must wait for an unreachable machine, and with
- * `onlyRemovals`, all steps except removals.
+ * Returns the planned member changes (add, restart, remove, …) that can run now. Changes that must wait for an
+ * unreachable machine are left out. With `onlyRemovals`, returns only the removals.
  */
 export const possibleSteps = (state: ClusterState, { allowDowntime, onlyRemovals }: StepLimits): Step[] =>
   planSteps(state).filter(
@@ -81,10 +78,7 @@ export async function applyChanges(
   }
 }
 
-/**
- * The state of one rolling change ({@link applyChanges}). It tracks what cannot be read from the cluster, such as which
- * steps have finished.
- */
+/** Carries out the steps of one {@link applyChanges} call, such as restarts, and remembers which have finished. */
 class Rollout {
   private readonly done = new Map<string, Step>();
   /** Names of the members whose requested restart is still to come. */
@@ -92,7 +86,7 @@ class Rollout {
   private corruption: ClusterState["corruption"];
   private compared: ClusterState["compared"];
   private provenSound: ClusterState["provenSound"];
-  /** Whether waiting for a leader timed out, e.g. because the certificate files were moved while the members ran. */
+  /** Whether the members failed to elect a leader in time, e.g. because their certificate files were moved. */
   private cannotElect = false;
 
   constructor(
@@ -100,6 +94,7 @@ class Rollout {
     private readonly options: ApplyOptions,
     private wait: WaitOptions,
   ) {
+    // `Machines.observe` does not report these, so they are carried over from planning.
     this.restart = new Set(options.planned.restart);
     this.corruption = options.planned.corruption;
     this.compared = options.planned.compared;
@@ -107,15 +102,14 @@ class Rollout {
   }
 
   /**
-   * Reads the current cluster state, and adds this run's pending restarts and data comparison results.
-   *
-   * As a side effect, it cancels an etcd downgrade that the definition no longer asks for. Planning can miss such a
-   * downgrade, because only running members report it.
+   * Returns the current cluster state, including the pending restarts and any corruption found so far. As a side
+   * effect, it cancels an etcd downgrade that the definition no longer asks for.
    */
   async observe(): Promise<ClusterState> {
     const observed = await this.machines.observe();
     this.wait = { ...this.wait, timeoutMs: timeLimitMs(this.options, largestDatabaseBytes(observed)) };
 
+    // Planning can miss such a downgrade, because only running members report it.
     const downgrade = abandonedDowngradeIn(observed);
     if (downgrade !== undefined) {
       await this.machines.etcd.cancelDowngrade(observed.listed);
@@ -172,12 +166,14 @@ class Rollout {
   }
 
   /**
-   * Compares the members' data hashes before a step, if an available voter has not been checked yet, e.g. because it
-   * was down. A restart step keeps the data, so it never triggers a second comparison.
+   * Compares the members' data hashes before a step, if a running voter has not been checked for corruption yet, e.g.
+   * because it was down earlier.
    *
-   * @throws {StateChangedError} after comparing, so that the caller plans again: a comparison can take minutes
+   * @throws {StateChangedError} after comparing, which can take minutes, so that the caller plans again
+   * @throws {ExternalError} if it finds new corruption
    */
   private async compareLateMembers(step: Step, state: ClusterState): Promise<void> {
+    // A restart keeps the data, so it needs no second comparison.
     if (step.kind === "restart" && this.compared !== undefined) return;
     const isUnknown = (voter: ListedMember): boolean =>
       voter.name !== step.member && !isCorrupt(voter, state) && !this.compared?.includes(voter.name);
@@ -215,8 +211,8 @@ class Rollout {
   }
 
   /**
-   * Waits until the members elect a leader, or a step can run without one. Throws on a timeout, unless `steps` contains
-   * a restart: restarting the members together may still fix the election.
+   * Waits until the members elect a leader, or until the rollout can continue without one, e.g. by starting a stopped
+   * member. Throws on a timeout, unless `steps` includes a restart, which may restore the quorum.
    */
   async waitForLeader(steps: readonly Step[]): Promise<void> {
     this.wait.onLine("waiting until the members elect a leader");
@@ -225,11 +221,11 @@ class Rollout {
   }
 
   /**
-   * Whether the rollout can end, given that no steps are left. If its steps left the cluster without a quorum, it waits
-   * for a leader, and returns false if one appears. The caller then checks the cluster again, because members report an
-   * unfinished downgrade only once they have a leader.
+   * Whether the rollout can end after its last step. If the steps left the cluster without a leader, this waits until a
+   * leader is elected or another step is due, and then returns false. If the wait times out, it returns true.
    */
   async isFinished({ hasQuorum }: ClusterState): Promise<boolean> {
+    // The extra check is needed because members report an unfinished downgrade only once they have a leader.
     return hasQuorum || this.done.size === 0 || !(await this.untilLeaderOrWork());
   }
 
@@ -258,9 +254,10 @@ function refuseOutage(steps: readonly Step[], state: ClusterState): void {
 }
 
 /**
- * Returns the steps to run now, in parallel. All steps that start a member run together, because the members may need
- * each other for a quorum; `mustRestartTogether` adds the restarts to this group. If the group is empty, it returns the
- * first step, or nothing without a quorum.
+ * Picks the member changes to run next, normally just the first step. All steps that start a member run together,
+ * because the members may need each other for a quorum. If `mustRestartTogether` is set, restarts run with them.
+ *
+ * @returns an empty array if the remaining steps must wait for a quorum
  */
 function nextSteps(
   steps: readonly Step[],

@@ -7,7 +7,7 @@ import { largestGroup } from "../verification/group-by";
 export interface WantedMember {
   readonly name: string;
   readonly peerUrl: string;
-  /** The settings that etcd reads only when it starts, by their key in the definition. */
+  /** The configuration values that only change with a restart, for example `{ "etcd.release": "3.6.4" }`. */
   readonly settings: Readonly<Record<string, string>>;
 }
 
@@ -15,7 +15,7 @@ export interface WantedMember {
 export interface ActualMember {
   readonly name: string;
   /**
-   * The member's peer URL. etcd lists a member that has never started by this URL, without a name.
+   * The member's peer URL, which identifies it in etcd's member list until its first start gives it a name there.
    *
    * @default - unknown
    */
@@ -26,7 +26,7 @@ export interface ActualMember {
    * there is no sign that the member has ever started.
    */
   readonly data: "kept" | "lost" | "none";
-  /** The settings with which the member runs, or last ran; empty if unknown. */
+  /** The configuration that the member last started with, e.g. `{ "etcd.release": "3.6.4" }`; empty if unknown. */
   readonly settings: Readonly<Record<string, string>>;
   /** The etcd release that last ran with the member's data. @default - unknown */
   readonly dataRelease?: string | undefined;
@@ -35,8 +35,8 @@ export interface ActualMember {
   /** Path of the member's data directory, for error messages. @default - unknown */
   readonly dataDir?: string | undefined;
   /**
-   * Fingerprint of the member's data directory, from the start of its write-ahead log. Two members share it only if
-   * one's directory was copied from the other's.
+   * Fingerprint of the member's data: the first bytes of its write-ahead log. It is used to detect a data directory
+   * that was copied from another member.
    *
    * @default - unknown
    */
@@ -47,7 +47,7 @@ export interface ActualMember {
   readonly initialCluster?: string | undefined;
 }
 
-/** A member of both the definition and the cluster, whose machine cannot be reached. */
+/** An existing member that should stay in the cluster, but whose machine cannot be reached. */
 export interface UnreachableMember {
   readonly name: string;
   /** Why the machine cannot be reached, for example `No route to host`. */
@@ -60,14 +60,17 @@ export interface ClusterState {
   readonly wanted: readonly WantedMember[];
   readonly actual: readonly ActualMember[];
   /**
-   * etcd's member list, or if there is no quorum, the last one that is known. Empty if the members have never formed a
-   * cluster.
+   * etcd's member list. Without a quorum, this is the last known list. Empty if no list is known, e.g. because the
+   * members have never formed a cluster.
    */
   readonly listed: readonly ListedMember[];
   readonly hasQuorum: boolean;
-  /** ID of the leader; undefined without a quorum. */
+  /** Member ID of the leader; undefined if no leader was found, or etcd's member list could not be read. */
   readonly leaderId?: string | undefined;
-  /** Statuses of the members that respond. @default - the members were not asked */
+  /**
+   * Statuses of the members that respond.
+   * @default - unknown: the members were not asked, there is no leader, or the member list cannot be read
+   */
   readonly statuses?: readonly MemberStatus[] | undefined;
   /** Names of the members that are meant to stay learners, and so are never promoted. */
   readonly learners: readonly string[];
@@ -75,11 +78,10 @@ export interface ClusterState {
   readonly restart?: ReadonlySet<string> | undefined;
   /** Corrupt members and alarms that a comparison of the data has found. @default - none is known */
   readonly corruption?: Corruption | undefined;
-  /** Names of the members that this run need not check for corrupt data again. @default - none were checked */
+  /** Names of the members that need no further check for corrupt data in this run. @default - none were checked */
   readonly compared?: readonly string[] | undefined;
   /**
-   * Names of the members whose data hash matched the majority's in this run. A member is dropped from the list once it
-   * is restarted or otherwise changed.
+   * Names of the members whose data hash matched the majority's, and that have not been restarted or changed since.
    *
    * @default - none
    */
@@ -92,8 +94,8 @@ export interface ClusterState {
    */
   readonly mustRestartTogether?: boolean | undefined;
   /**
-   * Members whose machines cannot be reached. No changes are planned for them, and `actual` lists them as stopped and
-   * without data.
+   * Members whose machines cannot be reached. Their real state is unknown, so no changes are planned for them, and
+   * `actual` lists them as stopped and without data.
    *
    * @default - none
    */
@@ -114,16 +116,16 @@ export const votersOf = (listed: readonly ListedMember[]): ListedMember[] =>
   listed.filter(({ isLearner }) => !isLearner);
 
 /**
- * Returns the largest group of members that report the same leader. In a tie, the higher term wins. Group size counts
- * first, because a leader whose disk hangs still reports itself after it was replaced, and a member that has formed its
- * own cluster can have any term.
+ * Returns the largest group of members that report the same leader. In a tie, the higher Raft term wins.
  *
- * @returns the leader first, then the followers from most to least up to date; empty if no member has a leader
+ * @returns the group, sorted with the leader first, then from most to least up to date; empty if no member has a leader
  */
 export function leaderAndFollowers<T extends { readonly status: MemberStatus }>(members: readonly T[]): T[] {
   const latestFirst = members
     .filter(({ status }) => status.leaderId !== undefined)
     .sort((a, b) => Number(b.status.raftTerm - a.status.raftTerm));
+  // Group size counts first: a leader whose disk hangs still reports itself after it was replaced, and a member that
+  // has formed its own cluster can have any term.
   const group = largestGroup(latestFirst, ({ status }) => status.leaderId);
   const applied = ({ status }: T): number => Number(status.raftAppliedIndex ?? status.raftIndex);
   return group.sort(
@@ -142,6 +144,7 @@ export function membershipOf(
   recorded: readonly ListedMember[],
 ): Pick<ClusterState, "listed" | "hasQuorum" | "leaderId" | "statuses"> {
   if (answer === undefined) {
+    // An interrupted first deploy may have saved no list. The cluster may have accepted writes, so it is not new.
     return { listed: recorded.length > 0 ? recorded : initialMembers(actual), hasQuorum: false };
   }
 
@@ -161,9 +164,8 @@ export function membershipOf(
 }
 
 /**
- * Derives the member list from the members' `ETCD_INITIAL_CLUSTER`; empty if they cannot have formed a cluster. This is
- * the fallback if the first deploy was interrupted before it saved the member list. Such a cluster may have accepted
- * writes, so it must not be treated as new.
+ * Reconstructs the member list from the `ETCD_INITIAL_CLUSTER` with which the members were started. Returns an empty
+ * list if too few of them have started to form a cluster.
  */
 function initialMembers(actual: readonly ActualMember[]): ListedMember[] {
   const started = actual.filter(({ data }) => data !== "none");
@@ -196,7 +198,7 @@ export const isRunning = (name: string, { actual }: ClusterState): boolean =>
 export const isUnreachable = (name: string, { unreachable = [] }: ClusterState): boolean =>
   unreachable.some((member) => member.name === name);
 
-/** Whether a member is stopped, frozen or cut off, so that the quorum does not depend on it. */
+/** Whether a member is not running, or is a voter that does not respond or does not follow the current leader. */
 export function isUnavailable(name: string, state: ClusterState): boolean {
   const { listed, statuses, leaderId } = state;
   if (!isRunning(name, state)) return true;
@@ -206,7 +208,7 @@ export function isUnavailable(name: string, state: ClusterState): boolean {
   return !statuses.some((status) => status.memberId === voter.id && status.leaderId === leaderId);
 }
 
-/** Corruption that `up` can repair, because a majority has the same data. */
+/** The corrupt members to replace and the CORRUPT alarms to disarm, in a cluster whose majority has intact data. */
 export interface Corruption {
   /** IDs of the corrupt members, which have to be replaced. */
   readonly memberIds: readonly string[];

@@ -12,15 +12,15 @@ import {
 } from "./cluster-state";
 
 /**
- * What a step does with its member.
+ * The kinds of step in a plan that changes a cluster's members.
  *
- * - `create`: starts for the first time, as part of a new cluster
- * - `start`: starts with its data
- * - `replace`: leaves the member list, because its data is lost or corrupt; an `add` step then adds it again
- * - `disarm`: clears the alarm CORRUPT, when the corrupt members have left
- * - `add`: joins as a learner, and votes when it has all data
- * - `restart`: stops, and starts with the definition's settings
- * - `remove`: leaves the member list, then stops
+ * - `create`: start a member for the first time, as part of a new cluster
+ * - `start`: start a member with its existing data
+ * - `replace`: remove a member with lost or corrupt data from the member list; an `add` step then adds it again
+ * - `disarm`: clear the CORRUPT alarm, after the corrupt members have left
+ * - `add`: add a member as a learner, and promote it once it has caught up
+ * - `restart`: restart a member with the settings from the cluster definition
+ * - `remove`: remove a member from the member list, then stop it
  */
 export type StepKind = "create" | "start" | "replace" | "disarm" | "add" | "restart" | "remove";
 
@@ -28,8 +28,8 @@ export type StepKind = "create" | "start" | "replace" | "disarm" | "add" | "rest
 export interface Step {
   readonly kind: StepKind;
   /**
-   * Name of the member to change. When removing a member that never started and so has no name, this is its peer URL.
-   * For a step that disarms the alarm, it is the text `alarm CORRUPT`.
+   * Name of the member that this step changes, or its peer URL if the step removes an unnamed, never-started member. A
+   * step that disarms etcd's CORRUPT alarm has the fixed label `"alarm CORRUPT"` instead.
    */
   readonly member: string;
   /** Why the step is needed, as shown to the user. */
@@ -115,8 +115,8 @@ function disarmSteps({ corruption }: ClusterState): PlannedStep[] {
 }
 
 /**
- * Returns the steps that remove members which are no longer in the definition. Without a quorum, a stopped one is
- * started first, because its vote may be needed. Members that were added by hand stay.
+ * Returns the steps that remove members which were deleted from the definition. If the cluster has no quorum, such a
+ * member may get a start step instead, because the removal may need its vote.
  */
 function stepsForLeaving(state: ClusterState): PlannedStep[] {
   const removal = { kind: "remove", reason: "not in the definition" } as const;
@@ -141,8 +141,8 @@ function stepsForLeaving(state: ClusterState): PlannedStep[] {
 }
 
 /**
- * Whether a member list entry that is not in the definition is left over from an interrupted run: the member has never
- * started, and its peer URL points to one of this cluster's machines.
+ * Whether an entry in etcd's member list looks left over from an interrupted attempt to add a member. Such an entry has
+ * no name, and its peer URL points to one of this cluster's machines.
  */
 function isAbandoned(entry: ListedMember, { wanted, actual }: ClusterState): boolean {
   const isOurs =
@@ -196,8 +196,8 @@ function stageOf({ kind, member: name }: Step, state: ClusterState): (typeof STA
 }
 
 /**
- * Returns the steps with a note for the user appended to the `reason` of restarts: "the cluster is down during the
- * restart" or "leader, last", where that applies.
+ * Returns `steps` with a note added to the `reason` of some restarts: that the cluster is down during the restart, or
+ * that the member is the leader and so restarts last.
  */
 function withRestartNotes(steps: readonly PlannedStep[], state: ClusterState): Step[] {
   const isOutage = state.mustRestartTogether === true || restartCostsQuorum(state);
@@ -211,8 +211,8 @@ function withRestartNotes(steps: readonly PlannedStep[], state: ClusterState): S
 }
 
 /**
- * Whether restarting one member would lose the quorum. It counts the voters that the cluster will have when the
- * restarts begin, after the additions and removals that come first.
+ * Whether restarting one member would lose the quorum, taking into account the members that the plan adds or removes
+ * before the restart.
  */
 export function restartCostsQuorum(state: ClusterState): boolean {
   const { wanted, actual, listed, hasQuorum, unreachable = [] } = state;

@@ -15,21 +15,22 @@ import { leaderAndFollowers, type Corruption } from "./cluster-state";
 
 const HASH_TIMEOUT_MS = 30_000;
 /**
- * Maximum attempts to get matching data hashes from the members, by database size. One mismatch does not prove
- * corruption, because a running compaction causes mismatches too.
+ * How many times the members' data is hashed before a mismatch counts as real, for small and for large databases.
+ * Hashing is repeated because a running compaction can cause a temporary mismatch.
  */
 const ROUNDS = { small: 3, large: 2 };
 const ROUND_PAUSE_MS = 200;
 
 export interface DataComparison {
-  /** The voting members that respond. */
+  /** The voting members that responded, each with its data hash if one is available. */
   readonly members: readonly HashedMember[];
   readonly differ: boolean;
-  /** A quorum of members with the same data; empty if there is none. */
+  /** The voters that have the same data hash, if they form a quorum; otherwise empty. */
   readonly majority: readonly HashedMember[];
   /**
-   * The members whose data is trusted: those with the majority's hash that no CORRUPT alarm names. If there is no
-   * majority, but no mismatch or alarm either, all responding voters are trusted.
+   * The voting members whose data is presumed intact: their data hash matches the majority's, and they have no CORRUPT
+   * alarm. If too few hashes are known for a majority, every responding voter is included, provided that no hashes
+   * differ and there is no CORRUPT alarm.
    */
   readonly sound: readonly HashedMember[];
   /** IDs of the members that a CORRUPT alarm names. The ID is `0` if etcd could not tell which member is corrupt. */
@@ -99,9 +100,8 @@ export const isUndecided = ({ differ, majority, members }: DataComparison): bool
   differ && majority.length === 0 && new Set(members.map(({ status }) => status.version)).size === 1;
 
 /**
- * Plans the repair of corrupt data: the members to replace and the alarms to disarm. Undefined if no repair is needed
- * or possible. A member with the majority's hash is kept even if an alarm names it, because a corrupt leader blames a
- * follower (`PeriodicCheck` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/corrupt.go).
+ * Plans the repair of corrupt data: returns the members to replace and the CORRUPT alarms to disarm. Undefined if no
+ * repair is needed or possible.
  */
 export function repairOf({ members, majority, alarms, voterIds }: DataComparison): Corruption | undefined {
   const isAlone = voterIds.length === 1 && voterIds.some((id) => alarms.includes(id));
@@ -109,6 +109,8 @@ export function repairOf({ members, majority, alarms, voterIds }: DataComparison
 
   const memberIds = voterIds.filter((id) => {
     const member = members.find(({ status }) => status.memberId === id);
+    // A member with the majority's hash stays even if an alarm names it, because a corrupt leader blames a follower:
+    // `PeriodicCheck` in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/corrupt.go
     if (member !== undefined && majority.includes(member)) return false;
     // Different releases may hash the same data differently. But after an alarm, this may be a copy of corrupt data.
     const hasSameRelease = majority.some(({ status }) => status.version === member?.status.version);

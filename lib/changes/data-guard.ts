@@ -14,8 +14,8 @@ import type { EtcdApi } from "./etcd-api";
 export type DataFindings = Pick<ClusterState, "corruption" | "compared" | "provenSound">;
 
 /**
- * Whether a step is only safe once it is known which members have correct data. True for adding, replacing or removing
- * a member, which copies or discards data, and for disarming the CORRUPT alarm.
+ * Whether a step must be preceded by a check for corrupt data. True for adding, replacing or removing a member, because
+ * that copies or discards data, and for disarming the CORRUPT alarm.
  */
 const choosesData = ({ kind }: Step): boolean => !["create", "start", "restart"].includes(kind);
 
@@ -28,8 +28,8 @@ export const presentVoters = (state: ClusterState): ListedMember[] =>
  * Compares the running members' data hashes, and returns which members were checked and which are corrupt. Hashing is
  * expensive, so callers reuse the result between steps.
  *
- * @returns an empty object without a quorum, or for a large database unless `evenIfLarge` is set
- * @throws {ExternalError} if a step depends on which data is correct, and the comparison does not show it
+ * @returns an empty object if there is no quorum, or if hashing was skipped because the database is large
+ * @throws {ExternalError} if the comparison is inconclusive, and a planned step could spread corruption or lose data
  */
 export async function inspectData(
   state: ClusterState,
@@ -46,6 +46,8 @@ export async function inspectData(
 
   const corruption = repairOf(comparison);
   const steps = planSteps({ ...state, corruption });
+  // A member that starts could copy a corrupt leader's data, and form a majority with it. A removed member may have the
+  // only intact copy.
   if (steps[0] !== undefined && isUndecided(comparison)) throw undecidedError(steps[0], comparison);
 
   const isCompared = ({ id }: ListedMember): boolean =>
@@ -64,22 +66,20 @@ export async function inspectData(
   }
 
   const compared = present.filter((entry) => !unknown.includes(entry) && !isCorrupt(entry, { corruption }));
+  // This is stricter than `compared`, which includes learners and members with an unconfirmed hash.
   const provenSound = present.filter((entry) => isProvenSound(entry, comparison)).map(({ name }) => name);
   return { corruption, compared: compared.map(({ name }) => name), provenSound };
 }
 
-/**
- * Whether a member's data is confirmed to be intact: it has the majority's hash, and no CORRUPT alarm names it. This is
- * stricter than `ClusterState.compared`, which includes learners and members with an unconfirmed hash.
- */
+/** Whether a member's data is confirmed intact: its data hash matches the majority's, and it has no CORRUPT alarm. */
 function isProvenSound({ id }: ListedMember, { majority, sound }: DataComparison): boolean {
   const member = sound.find(({ status }) => status.memberId === id);
   return member?.hash !== undefined && majority.includes(member);
 }
 
 /**
- * Creates the error that refuses a step while the members' data differs and no majority agrees. A member that starts
- * could copy a corrupt leader's data, and form a majority with it. A removed member may have the only intact copy.
+ * Creates the error for a member that cannot safely be started, restarted or removed, because the running members have
+ * different data and no majority shows which data is correct.
  */
 function undecidedError({ kind, member }: Step, { members }: DataComparison): ExternalError {
   const started = kind === "restart" ? "restarted" : "started";

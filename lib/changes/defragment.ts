@@ -24,16 +24,16 @@ interface DefragmentOptions extends WaitOptions {
   /**
    * Whether a member is worth defragmenting.
    *
-   * @default - 5% of the database is free, or it has reached the quota
+   * @default - at least 5% of its database is free, or the NOSPACE alarm is active
    */
   readonly shouldDefragment?: (status: MemberStatus) => boolean;
 }
 
 /** Timeout for defragmenting one member. etcd copies the whole database, which can take minutes. */
 const CALL_TIMEOUT_MS = 3_600_000;
-/** Minimum share of free space in a database that justifies pausing its member. */
+/** Percentage of a database file that must be unused for defragmenting to be worthwhile. */
 const MIN_FREE_PERCENT = 5;
-/** Size of one etcd write-ahead log file. Defragmenting needs this much disk space on top of the database's copy. */
+/** Size of one etcd write-ahead log file. It is added as a margin to the disk space that defragmenting needs. */
 const LOG_FILE_BYTES = 64e6;
 
 /**
@@ -42,7 +42,7 @@ const LOG_FILE_BYTES = 64e6;
  *
  * @param client is connected to all members of `connection`
  * @throws {UsageError} if the quorum needs every member, and downtime is not allowed
- * @throws {ExternalError} if the members are not healthy in time, or some were missed behind a possible load balancer
+ * @throws {ExternalError} if the members stay unhealthy, or an endpoint seems to be a load balancer that hides members
  */
 export async function defragment(
   client: ClusterClient,
@@ -89,6 +89,7 @@ export async function defragment(
 
     if (before.isLeader) await handOverFirst(before.memberId, listed, checked, actions);
     const startedAt = performance.now();
+    // The free disk space cannot be checked in advance, because etcd does not report it.
     await member
       .call((etcd, call) => etcd.maintenance.defragment(call), {
         callTimeoutMs: CALL_TIMEOUT_MS,
@@ -109,7 +110,7 @@ export async function defragment(
 
 /**
  * Rethrows a defragmentation error. If the disk is full, it adds the advice to delete the incomplete database copy,
- * which etcd keeps until it restarts. The space cannot be checked in advance, because etcd does not report it.
+ * which etcd keeps until it restarts.
  */
 function explainFullDisk(cause: unknown, name: string, status: MemberStatus): never {
   if (!(cause instanceof EndpointProblem) || !/no space left|disk quota exceeded/.test(cause.detail)) {
@@ -126,9 +127,8 @@ function explainFullDisk(cause: unknown, name: string, status: MemberStatus): ne
 }
 
 /**
- * Reports the voters that were not defragmented because no endpoint led to them. If every endpoint is a member's own
- * client URL, the user chose those members, so this prints a warning. Otherwise it throws, because an endpoint may be a
- * load balancer, with which the user meant the whole cluster.
+ * Warns about voting members that were not defragmented because no endpoint reaches them. Throws instead if an endpoint
+ * may be a load balancer, because the user then expects the whole cluster to be defragmented.
  */
 function reportMissed(
   listed: readonly ListedMember[],
@@ -172,11 +172,11 @@ function reasonToSkip(
   return `${Math.floor(freePercent(status))}% of ${humanizeBytes(status.dbSizeBytes)} is free`;
 }
 
-/** Returns the free share of a database. It is 100 before etcd 3.4, which does not report the size in use. */
+/** Returns the percentage of a database file that is unused; 100 before etcd 3.4, which does not report the usage. */
 const freePercent = ({ dbSizeBytes, dbSizeInUseBytes = 0 }: MemberStatus): number =>
   (100 * (dbSizeBytes - dbSizeInUseBytes)) / dbSizeBytes;
 
-/** Whether defragmenting would free enough space. During the alarm NOSPACE, even a little is enough. */
+/** Whether a member is worth defragmenting: at least 5% of its database is free, or the NOSPACE alarm is active. */
 const hasFreeSpace = (status: MemberStatus): boolean =>
   freePercent(status) >= MIN_FREE_PERCENT || status.alarms.some(({ type }) => type === "NOSPACE");
 

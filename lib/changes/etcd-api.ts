@@ -16,18 +16,21 @@ export type Credentials = Pick<ClusterConnection, "tls" | "user" | "connectTo">;
 /** The members to which a request may be sent. */
 type Via = readonly ListedMember[];
 
-/** The etcd operations for changing a cluster's members. Each is safe to repeat. Failures are `ExternalError`s. */
+/** The etcd operations for changing a cluster's members. Each is safe to repeat. Most errors are `ExternalError`s. */
 export interface EtcdApi {
-  /** Adds a learner unless it is already listed, and returns `ETCD_INITIAL_CLUSTER` for its start. */
+  /**
+   * Adds `member` to the cluster as a learner, unless it is already in etcd's member list. Returns the value of
+   * `ETCD_INITIAL_CLUSTER` with which the new member must start.
+   */
   addLearner(via: Via, member: NewMember): Promise<string>;
-  /** Waits until a learner has all data, and gives it a vote. `onWait` is called meanwhile, and can throw to stop. */
+  /** Promotes a learner once it has caught up. `onWait` is called during the wait, and can throw to abort it. */
   promote(via: Via, member: ListedMember, catchUpMs: number, onWait: () => Promise<void>): Promise<void>;
   remove(via: Via, member: ListedMember): Promise<void>;
   /** Waits until the members are healthy, and returns their statuses, which all name the same leader. */
   untilHealthy(members: Via, options: HealthOptions): Promise<readonly MemberStatus[]>;
   /**
-   * Transfers the leadership to `to`, without retrying. `via` must include the current leader. A failure is an
-   * `EndpointProblem`.
+   * Makes the member `to` the leader, without retrying. `via` lists the members to connect to, and must include the
+   * current leader. Rejects with an `EndpointProblem` on failure.
    */
   moveLeader(via: Via, to: ListedMember): Promise<void>;
   compareData(members: Via, options?: { readonly evenIfLarge: boolean }): Promise<DataComparison>;
@@ -45,7 +48,7 @@ export interface EtcdApi {
 /**
  * Creates the {@link EtcdApi} for a real cluster.
  *
- * @param credentials is called for each request, because tunnels and certificates change during a run
+ * @param credentials is called for each operation, because tunnels and certificates change during a run
  */
 export function etcdApi(credentials: () => Credentials, { signal, onLine }: Progress): EtcdApi {
   const connect = (via: Via) => {

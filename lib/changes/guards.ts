@@ -33,10 +33,10 @@ const GUARDS = [
 ];
 
 /**
- * Runs all safety checks on a planned change, and throws the first error if it would lose data or the quorum.
+ * Runs the safety checks on a planned change, e.g. against losing data or the quorum, and throws the first error.
  *
- * @throws {UsageError} if the definition asks for such a change
- * @throws {ExternalError} if data is missing
+ * @throws {UsageError} if the definition asks for an unsafe or unsupported change
+ * @throws {ExternalError} if the members' data is missing, unreachable or copied from one another
  */
 export function checkGuards(context: GuardContext): void {
   for (const guard of GUARDS) {
@@ -45,7 +45,7 @@ export function checkGuards(context: GuardContext): void {
   }
 }
 
-/** Returns an error if the change turns TLS on or off. The members could not connect to each other meanwhile. */
+/** Returns an error if the change turns TLS on or off, because members with and without TLS cannot be peers. */
 function otherScheme({ state: { wanted, listed } }: GuardContext): UsageError | undefined {
   const schemes = (urls: readonly string[]): Set<string> => new Set(urls.map((url) => new URL(url).protocol));
   const old = schemes(listed.flatMap(({ peerUrls }) => peerUrls));
@@ -105,8 +105,8 @@ function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undef
 }
 
 /**
- * Returns an error if the change rolls back an unfinished upgrade, but removes or replaces the last member that has the
- * old version. Without that member, etcd would complete the upgrade, and reject the old version.
+ * Returns an error if the rollback of an unfinished upgrade would remove or replace the last member on the old version.
+ * Once that member left, etcd would complete the upgrade, and the rollback would fail.
  */
 function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undefined {
   const to = wantedReleaseIn(state);
@@ -161,8 +161,8 @@ function removalWithNewCas({ state, steps }: GuardContext): UsageError | undefin
 const PREALLOCATED_BYTES = 16 * 2 ** 20;
 
 /**
- * Returns an error if the backend quota changes to a size that a database has already reached, including its free
- * pages. etcd would then reject all writes. An unchanged quota is never an error, even if it is exceeded.
+ * Returns an error if the backend quota is being changed to a size that a member's database has already reached,
+ * because etcd would then reject all writes.
  */
 function smallQuota({ state }: GuardContext): UsageError | undefined {
   const { wanted, actual, listed, statuses } = state;
@@ -171,6 +171,7 @@ function smallQuota({ state }: GuardContext): UsageError | undefined {
   const tooLarge = actual.find(({ name, settings, databaseBytes = 0 }) => {
     const id = listed.find((entry) => entry.name === name)?.id;
     const status = statuses?.find(({ memberId }) => memberId === id);
+    // Free pages count toward the quota too.
     const sizeBytes = status?.dbSizeBytes ?? databaseBytes - PREALLOCATED_BYTES;
     return id !== undefined && settings[QUOTA] !== text && sizeBytes >= quotaBytes;
   });

@@ -14,14 +14,14 @@ import { REQUIRED_CHECKS, verifyOnce } from "../verification/verify";
 import { rootRoleRemedy } from "./membership";
 
 const QUORUM_CHECKS = [oneLeader, raftTerm, raftLag, raftRequest];
-/** Returns the advice to run `verify`, for problems such as corrupt data whose diagnosis needs all members. */
+/** Returns a hint to run the `verify` command, for use in error messages. */
 export const seeVerify = (): string => `run ${quotedCommand("verify")}, and follow its advice`;
 const POLL_MS = 100;
-/** How long to wait for healthy members before telling the user. Members often need this long after a restart. */
+/** How long to wait silently for healthy members before printing a message. Shorter waits are normal after restarts. */
 const REPORT_AFTER_MS = 5000;
 
 export interface WaitOptions extends Progress {
-  /** Timeout for each wait until the members are ready for the next change. */
+  /** How long to wait for the members each time, e.g. until they are healthy or have elected a leader. */
   readonly timeoutMs: number;
 }
 

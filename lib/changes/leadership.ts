@@ -6,12 +6,13 @@ import type { HealthOptions } from "./health";
 import { decimal } from "./membership";
 
 /**
- * Timeout for all members to follow the new leader after a leadership transfer. It allows for a few timed-out requests,
- * but is short, because a member that cannot reach the new leader serves no clients meanwhile.
+ * Timeout for the members to follow the new leader after a leadership transfer. It is just long enough for a few
+ * retries, because a member that cannot reach the new leader serves no clients meanwhile.
  */
 const HANDOVER_TIMEOUT_MS = 15_000;
 /**
- * Advice after a failed leadership transfer. Linux waits up to 120 s before it resends dropped packets (`TCP_RTO_MAX`).
+ * Advice for when members cannot reach the new leader after a leadership transfer. The 2 minutes are Linux's longest
+ * TCP retransmission timeout (`TCP_RTO_MAX`).
  */
 const RECONNECT_ADVICE = "after you repair the network, the members can take 2 minutes to reconnect";
 
@@ -27,8 +28,7 @@ export interface Handover {
 }
 
 /**
- * Transfers the leadership, and checks that all members follow the new leader. The check can reveal a broken link
- * between two followers, which etcd itself needs minutes to notice.
+ * Transfers the leadership to `handover.next`, and waits until the members follow the new leader.
  *
  * @returns the error if the transfer request failed; undefined on success
  * @throws {ExternalError} if a member does not follow the new leader, after trying to move the leadership back
@@ -41,6 +41,7 @@ export async function handOver(handover: Handover): Promise<EndpointProblem | un
 
   try {
     const problem = `not all members follow ${next.name}, so ${leader.name} is not changed`;
+    // This can reveal a broken link between two former followers, which etcd itself needs minutes to notice.
     await untilHealthy({ timeoutMs: HANDOVER_TIMEOUT_MS, problem });
     return undefined;
   } catch (error) {

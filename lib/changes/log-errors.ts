@@ -39,7 +39,7 @@ const CAUSES = {
 
 export type ExitCause = keyof typeof CAUSES;
 
-/** Why etcd has exited, according to its last errors. */
+/** Returns why etcd exited, e.g. `"full disk"`, based on the error lines of its log. Undefined if none is known. */
 export const exitCauseIn = (errors: readonly string[]): ExitCause | undefined =>
   (Object.keys(CAUSES) as ExitCause[]).find((cause) => errors.some((line) => CAUSES[cause].test(line)));
 

@@ -4,20 +4,20 @@ import type { Step } from "./compare";
 import type { EtcdApi } from "./etcd-api";
 
 export interface StartOptions {
-  /** How long the start may take; see `timeLimitMs`. */
+  /** How long to wait for the member to start, as computed by `timeLimitMs`. */
   readonly timeoutMs: number;
   /** `ETCD_INITIAL_CLUSTER` for a new member of an existing cluster. */
   readonly existingCluster?: string;
   /**
-   * Whether all members start at the same time. If so, etcd's initial corruption check is skipped: no peer can answer
-   * yet, so it would wait 7 s for each in vain. The caller compares the members' data afterwards.
+   * Whether all members start at the same time. If so, etcd's initial corruption check may be skipped, because it would
+   * wait 7 s for each peer that is still starting. The caller compares the members' data afterwards instead.
    *
    * @default false
    */
   readonly withAllOthers?: boolean;
   /**
-   * Whether this restarts a member whose data hash matched the majority's earlier in this run. If so, etcd's initial
-   * corruption check may be skipped, which avoids blocking writes on the member's peers.
+   * Whether the member's data has already passed a hash comparison in this run. If so, the restart may skip etcd's
+   * initial corruption check, which blocks writes on the other members.
    *
    * @default false
    */
@@ -27,26 +27,30 @@ export interface StartOptions {
 /** The operations that inspect, start and stop members on their machines. Each deployment target implements them. */
 export interface Machines {
   readonly etcd: EtcdApi;
-  /** Reads the state of the machines and members. With a quorum, it also saves the member list: see {@link save}. */
+  /**
+   * Reads the current state of the machines and their etcd members. For a local or SSH cluster that has a quorum, it
+   * also saves etcd's member list to disk.
+   */
   observe(): Promise<ClusterState>;
-  /** Saves etcd's member list outside etcd, so that it is still known when the cluster has no quorum. */
+  /** Saves etcd's member list, so that it is known even without a quorum. A no-op on AWS: Terraform's state has it. */
   save(listed: ClusterState["listed"]): Promise<void> | void;
   /** Starts a member, with its data if it has any. Resolves when etcd responds to the other members. */
   start(step: Step, options: StartOptions): Promise<void>;
   /**
-   * Stops a member if it is running. An implementation may do nothing here, if its {@link start} and
-   * {@link setDataAside} stop the member themselves.
+   * Stops a member of a local cluster. A no-op over SSH and on AWS, where stopping is part of the restart or removal
+   * that follows.
    */
   stop(memberName: string): Promise<void> | void;
-  /** Moves aside the data that a member can no longer use. */
+  /** Moves a member's data directory aside, e.g. after its removal. On AWS, its next EC2 instance does this instead. */
   setDataAside(memberName: string): Promise<void> | void;
   /**
-   * Waits until a new member has added itself as a learner. Only for targets whose members join on their own.
+   * Waits until a new member has added itself to the cluster as a learner. Only implemented on AWS, where members join
+   * on their own.
    *
    * @default - the caller adds the member to the cluster, and then starts it
    */
   untilJoined?(step: Step, timeoutMs: number): Promise<void>;
-  /** Throws if this run has lost the cluster's lock, e.g. while a laptop slept. */
+  /** Throws if this run has lost the cluster's lock, e.g. while a laptop slept. A no-op except on AWS. */
   checkLock(): Promise<void> | void;
 }
 
@@ -56,10 +60,10 @@ export interface Machines {
  */
 export class LostDataError extends ExternalError {}
 
-/** A member cannot start, because its data is damaged. */
+/** Thrown when a member cannot start because its data is damaged. */
 export class DamagedDataError extends ExternalError {}
 
-/** A member cannot start, because it has been removed from the member list. */
+/** Error for a member that cannot start, because it has been removed from etcd's member list. */
 export class RemovedMemberError extends ExternalError {}
 
 /**

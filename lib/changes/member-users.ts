@@ -21,8 +21,9 @@ import type { Progress } from "../common/print";
 import { untilAccepted } from "./membership";
 
 /**
- * Returns the etcd user names with which members log in to take backups, and on AWS to join the cluster. Undefined if
- * members on this target do not log in, or if `cdktf-etcd pki` did not issue their certificates, which set the names.
+ * Returns the etcd user names with which the members log in, e.g. to take backups. They equal the member names.
+ *
+ * @returns undefined for a local cluster, or if the certificates are not from `cdktf-etcd pki`
  */
 export function memberUsers(
   { name, target }: Pick<Cluster, "name" | "target">,
@@ -47,8 +48,8 @@ export function managedUsers(cluster: Cluster): string[] {
 }
 
 /**
- * Checks whether an etcd user whose name cdktf-etcd needs (root, operator or a member's name) seems to belong to an
- * application. Returns the evidence, for example `["etcd-0 has a password"]`, or an empty array.
+ * Checks whether an application already uses an etcd user name that cdktf-etcd reserves: `root`, `operator` or a
+ * member's name. Returns the evidence, e.g. `["etcd-0 has a password"]`, or an empty list.
  */
 export function conflictOf(name: string, roles: readonly string[], withPassword: boolean): string[] {
   if (withPassword) return [`${name} has a password`];

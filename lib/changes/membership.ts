@@ -9,8 +9,8 @@ import { leaderAndFollowers, type MembersAnswer, type WantedMember } from "./clu
 import { WAIT_LONGER } from "./time-limit";
 
 /**
- * How long a rejected request is retried. After a restart, etcd rejects new members until its members have been
- * connected for 5 s (`HealthInterval` in etcdserver).
+ * How long to retry a request that etcd rejects. Rejections can be temporary: for example, etcd refuses to add a member
+ * until the others have been connected for 5 s (`HealthInterval` in etcdserver).
  */
 const ACCEPT_TIMEOUT_MS = 60_000;
 const RETRY_MS = 200;
@@ -30,11 +30,13 @@ export interface EtcdRequest {
   /** What the request does, for example `cancel the downgrade`. It follows `cannot` in the error message. */
   readonly purpose: string;
   readonly call: MemberRequest<unknown>;
-  /** Matches the error that counts as success, because an earlier attempt has already carried out the request. */
+  /**
+   * Pattern for etcd errors that mean "already done" and so count as success, e.g. `member not found` for a removal.
+   */
   readonly done?: RegExp;
   /** How long to retry while etcd rejects the request because a learner is not yet in sync with the leader. */
   readonly catchUpMs?: number;
-  /** Is called before the request is repeated. Can throw to stop waiting. */
+  /** Called before each retry of a failed etcd request. It can throw to stop the retries. */
   readonly onWait?: () => Promise<void>;
 }
 
@@ -43,7 +45,7 @@ export type NewMember = Omit<WantedMember, "settings">;
 /**
  * Asks the members for their statuses, their leader and the member list.
  *
- * @returns undefined if no member that responds has a leader
+ * @returns undefined if no responding member has a leader, or if the member list cannot be read
  */
 export async function askMembers(
   endpoints: readonly string[],
@@ -98,7 +100,7 @@ export async function addLearner(
   return entries.join(",");
 }
 
-/** An entry of `ETCD_INITIAL_CLUSTER` for an existing member. */
+/** Formats an existing member's entry in `ETCD_INITIAL_CLUSTER` as `<id>=<url>`. Throws if the peer URL is invalid. */
 function peerEntry(decimalId: string, url: string): string {
   if (PLAIN_URL.test(url)) return `${decimalId}=${url}`;
 

@@ -78,8 +78,9 @@ async function appendEntry(client: ClusterClient): Promise<bigint> {
 }
 
 /**
- * Returns why the learner has not yet applied the Raft entry at `index`. Undefined if it has, or if that cannot be
- * checked because learners reject password logins.
+ * Checks whether the learner has applied the Raft entry at `index`, and returns the reason if it has not.
+ *
+ * @returns undefined if it has applied the entry, or if etcd does not allow this user to query a learner
  */
 async function whyNotApplied(index: bigint, promotion: Promotion): Promise<string | undefined> {
   const { learner, others, withClient } = promotion;

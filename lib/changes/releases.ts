@@ -12,7 +12,7 @@ import { isUnavailable, type ClusterState } from "./cluster-state";
 import type { EtcdApi } from "./etcd-api";
 import type { WaitOptions } from "./health";
 
-/** Returns the oldest release among the members, which determines the data format. Undefined for a new cluster. */
+/** Returns the oldest etcd release that any member runs or last ran. Undefined if unknown, as in a new cluster. */
 export const dataReleaseIn = (state: ClusterState): string | undefined => dataReleasesIn(state)[0];
 
 /** Returns the etcd release that each member with data runs or last ran, oldest first. */
@@ -53,7 +53,7 @@ export function releaseRefusal(
 
 /** The preparation for an etcd upgrade or downgrade, which runs before the members restart with the new release. */
 export interface ReleaseChange {
-  /** Lines that describe the preparation for the upgrade or downgrade, in the plan shown to the user. */
+  /** Lines for the printed plan that describe how a version change is prepared: "prepare the data for etcd 3.5". */
   readonly summary: readonly string[];
   /** Whether to take a backup first, because the members change to a different minor version of etcd. */
   readonly needsBackup: boolean;
@@ -61,8 +61,8 @@ export interface ReleaseChange {
 }
 
 /**
- * Returns the target minor version of an etcd downgrade that is still enabled, although the definition no longer asks
- * for it. Undefined if there is no such downgrade, or no quorum.
+ * Detects an unfinished etcd downgrade that the definition no longer asks for, and returns its target, e.g. `3.5`.
+ * Undefined if there is no such downgrade, or no quorum.
  */
 export function abandonedDowngradeIn(state: ClusterState): string | undefined {
   const target = state.statuses?.find(({ downgradeTarget }) => downgradeTarget)?.downgradeTarget;
@@ -79,9 +79,9 @@ export function isUpgrade(state: ClusterState): boolean {
 }
 
 /**
- * Plans what must precede a change of the minor version: a backup, and preparing or canceling a downgrade.
+ * Plans the work before a change of etcd's minor version: taking a backup, and enabling or canceling an etcd downgrade.
  *
- * @returns undefined if there is nothing to do, or the members have no quorum
+ * @returns undefined if there is nothing to do, the old or new release is unknown, or there is no quorum
  */
 export function planReleaseChange(state: ClusterState): ReleaseChange | undefined {
   const from = dataReleaseIn(state);

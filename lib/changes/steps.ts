@@ -25,8 +25,11 @@ export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOth
   readonly state: ClusterState;
   readonly machines: Machines;
   /**
-   * Compares the voters' data by hash, unless this command has already done so, and throws if the result makes the step
-   * unsafe. A health check is not enough, because it does not hash large databases.
+   * Checks for corrupt data by comparing the voters' hashes, unless this command has already done so. The health check
+   * cannot replace this, because it does not hash large databases.
+   *
+   * @throws {ExternalError} if it finds a corrupt voter
+   * @throws {StateChangedError} to make the caller plan again, because a comparison can take minutes
    */
   readonly requireCompared: () => Promise<void>;
 }
@@ -56,9 +59,8 @@ export function carryOut(step: Step, context: StepContext): Promise<void> {
 }
 
 /**
- * Before a `create` step, stops the member and moves its data aside if that is left over from a failed first deploy
- * with a different member list. Such data belongs to a different cluster, and must be gone from all machines before any
- * member starts.
+ * Stops a member and moves its data aside if a failed first deploy left data with a different `--initial-cluster`. Such
+ * data belongs to a different cluster, so this must run for all `create` steps before any member starts.
  */
 export async function discardFirstAttempt(
   { kind, member }: Step,
@@ -106,14 +108,15 @@ export async function setDamagedDataAside(
   const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
   if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) throw error;
 
+  // An intact member fails etcd's initial corruption check too if one of its peers is corrupt.
   if (!areKnownToAgree(others, context.state)) await requireSameData(name, machines);
   onLine(error.message);
   await machines.setDataAside(name);
 }
 
 /**
- * Whether `members` are known to have the same data: this command has compared their hashes, and all members run the
- * same etcd release. With mixed releases, the comparison proves nothing, because it tolerates different hashes.
+ * Whether an earlier hash comparison has shown that `members` have the same data. Always false in a cluster with mixed
+ * etcd releases, whose hashes may differ for the same data.
  */
 const areKnownToAgree = (
   members: readonly ListedMember[],
@@ -122,10 +125,7 @@ const areKnownToAgree = (
   members.every(({ name }) => compared.includes(name)) &&
   statuses.every(({ version }) => version === statuses[0]!.version);
 
-/**
- * Throws unless the members other than `name` include a quorum with the same data. Called before the data of `name` is
- * moved aside, because an intact member fails etcd's initial corruption check too if one of its peers is corrupt.
- */
+/** Checks that a quorum of members has identical data, not counting the member `name`, and throws otherwise. */
 async function requireSameData(name: string, machines: Machines): Promise<void> {
   const others = othersThan(name, (await machines.observe()).listed);
   const { differ, majority, members } = await machines.etcd.compareData(others, { evenIfLarge: true });
@@ -219,8 +219,8 @@ const othersThan = (name: string, listed: readonly ListedMember[]): ListedMember
   listed.filter((entry) => entry.name !== name);
 
 /**
- * Throws if restarting `memberName` would lose the quorum because another voter was added but has never started. The
- * health check misses such a voter: it already counts for the quorum, but has no client URL yet.
+ * Refuses to restart `memberName` if the quorum would then depend on a voter that was added but has never started. The
+ * health check misses such a voter, because it has no client URL yet.
  */
 async function refuseUnstartedVoter(memberName: string, context: StepContext): Promise<void> {
   const voters = votersOf(context.state.listed);
@@ -243,8 +243,8 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
 }
 
 /**
- * Waits until the other voters are healthy, so that the member `name` can be stopped or added safely. Corrupt,
- * unreachable and unstarted voters are skipped. If `name` is the leader, this then tries to transfer the leadership.
+ * Prepares to stop or add the member `name`: waits until the other voters are healthy, then tries to move the
+ * leadership away from `name`. It does not wait for voters that are corrupt, unreachable or have never started.
  */
 async function untilOthersHealthy(name: string, context: StepContext): Promise<void> {
   const { state, machines, timeoutMs, requireCompared, onLine } = context;

@@ -3,24 +3,22 @@ import { parseSize } from "../cluster/units";
 import type { ClusterState } from "./cluster-state";
 
 export interface TimeLimit {
-  /** How long to wait for a member: the value of `--timeout`, or a default that is extended for large databases. */
+  /** How long to wait for a member: `--timeout` or its default, before any extra time for a large database. */
   readonly timeoutMs: number;
-  /**
-   * Whether the user set `timeoutMs` with `--timeout`. If so, it is not extended for large databases. @default false
-   */
+  /** Whether the user passed `--timeout`. If so, `timeoutMs` is not extended for large databases. @default false */
   readonly isTimeoutGiven?: boolean | undefined;
 }
 
 /**
- * Extra waiting time for large databases: 2 minutes per GB. A new member needs 64 s to receive a GB at 15 MiB/s. On two
- * cores, we measured 6 s for etcd 3.6 to open it, and 39 s to hash it outside of the page cache, as the initial
- * corruption check does after a reboot.
+ * Extra time to wait for a member, per 100 MB of database (2 minutes per GB). For each GB, this covers receiving it
+ * (64 s at 15 MiB/s), opening it (6 s), and hashing it in etcd's initial corruption check (39 s). The last two were
+ * measured with etcd 3.6 on two cores, the hash with a cold page cache.
  */
 const MS_PER_100_MB = 12_000;
-/** Largest database size for which the timeout is extended, so that a wrongly reported size cannot make it endless. */
+/** Database size above which the timeout for a member stops growing, in case a wrong, huge size is reported. */
 const MAX_BYTES = 100e9;
 
-/** Advice for errors that occur when the limit of {@link timeLimitMs} is exceeded. */
+/** Advice that is added to the error when waiting for a member times out. */
 export const WAIT_LONGER = "to wait longer, use --timeout; its default grows with the database";
 
 export function timeLimitMs({ timeoutMs, isTimeoutGiven = false }: TimeLimit, databaseBytes: number): number {
@@ -30,8 +28,8 @@ export function timeLimitMs({ timeoutMs, isTimeoutGiven = false }: TimeLimit, da
 }
 
 /**
- * Returns the size of the largest database among the members, or the backend quota if they have data but no size is
- * known. Every member's timeout is based on this size, because a new or lagging member receives a full copy.
+ * Returns the size of the largest member database. If there is data but no size is known, it assumes the backend quota.
+ * Timeouts grow with this size, because a new or lagging member must receive a full copy.
  */
 export function largestDatabaseBytes(state: ClusterState): number {
   const { actual, statuses = [] } = state;
@@ -45,7 +43,7 @@ export function largestDatabaseBytes(state: ClusterState): number {
 
 export const QUOTA = "etcd.settings.quotaBackendBytes";
 /**
- * etcd's default quota: `DefaultQuotaBytes` in
+ * etcd's default database size quota: `DefaultQuotaBytes` in
  * https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/quota.go.
  */
 const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;

@@ -10,19 +10,21 @@ import { dataReleasesIn, wantedReleaseIn } from "./releases";
 export const hasUnreachable = ({ unreachable = [] }: ClusterState): boolean => unreachable.length > 0;
 
 /**
- * Whether a planned step must be postponed because a member's machine is unreachable. For example, etcd refuses to add
- * a member unless it is connected to all existing ones: `mayAddMember` in server/etcdserver/server.go.
+ * Whether a planned step must be postponed because a member's machine is unreachable. For example, adding a member must
+ * wait, because etcd requires all voters to be connected (`mayAddMember` in server/etcdserver/server.go).
  */
 export function mustWait({ kind, member }: Step, state: ClusterState, allowDowntime: boolean): boolean {
   if (!hasUnreachable(state) || kind === "start") return false;
+  // A minor upgrade always waits: the cluster version cannot advance without the unreachable members, so the following
+  // upgrade would skip a minor version.
   if (kind === "restart") return !allowDowntime || otherMinorRelease(state) !== undefined;
   return kind !== "remove" || !isUnavailable(member, state);
 }
 
 /**
- * Returns the members' oldest etcd release if the definition asks for a minor version that no member has yet, else
- * undefined. Such an upgrade must wait for unreachable members: the cluster version cannot advance without them, so the
- * following upgrade would skip a minor version.
+ * Detects a requested change of etcd's minor version, e.g. from 3.5 to 3.6, that has not begun on any member.
+ *
+ * @returns the oldest release that the members have now, e.g. `3.5.21`; undefined if there is no such change
  */
 export function otherMinorRelease(state: ClusterState): string | undefined {
   const wanted = minorVersion(wantedReleaseIn(state) ?? "");
@@ -51,9 +53,7 @@ export function unreachableMajorityError({ unreachable = [], statuses = [] }: Cl
     : new LostDataError(`${causes}\nthe other members have no quorum`, { remedy });
 }
 
-/**
- * Throws if a member's machine is unreachable, listing the steps that must wait. Called at the end of a run or dry run.
- */
+/** Throws if a member's machine is unreachable. The error lists the steps that are postponed because of it. */
 export function requireReachable(state: ClusterState, allowDowntime: boolean): void {
   const { unreachable = [] } = state;
   if (unreachable.length === 0) return;
@@ -71,9 +71,10 @@ export function requireReachable(state: ClusterState, allowDowntime: boolean): v
 }
 
 /**
- * Throws unless all machines are reachable. Used by commands that change every member.
+ * Throws if any member is unreachable. Used by commands that change every member, such as `restore`.
  *
- * @param otherwise completes the error's advice: "if a machine is gone, remove NAME from the definition, and …"
+ * @param otherwise what to tell the user to do after removing a lost machine from the cluster definition, e.g. "run
+ * this command again"
  * @throws {ExternalError} if a machine cannot be reached
  */
 export function requireAllMembers(otherwise: string, unreachable: readonly UnreachableMember[]): void {

@@ -101,7 +101,10 @@ export class CliCommand extends Command {
       .commonOptions("user");
   }
 
-  /** Adds all options for connecting to a cluster, and help text with `examples` and how endpoints are chosen. */
+  /**
+   * Adds the CLI options for connecting to a cluster, such as `--endpoints`. Also extends the command's `--help` text
+   * with `examples`, `details` and an explanation of how the endpoints are chosen.
+   */
   connectionOptions(examples: readonly string[], details = ""): this {
     return this.examples(examples, `${details}${ENDPOINTS_HELP}`)
       .commonOptions("cluster", "stack")

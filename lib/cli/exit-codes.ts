@@ -2,9 +2,9 @@
 export const EXIT = {
   /** Success; for `verify`: the cluster is healthy. */
   ok: 0,
-  /** The cluster is reachable, but unhealthy. */
+  /** The cluster is unhealthy, a member does not respond, or a task of `maintain` failed. */
   unhealthy: 1,
-  /** The definition or the options are invalid, or a restore was refused as already done. No member was changed. */
+  /** The command was refused, e.g. because the cluster definition or an option is invalid. */
   usage: 2,
   /** No endpoint is reachable from this machine. */
   unreachable: 3,
@@ -18,5 +18,5 @@ export const EXIT = {
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
-/** Runs a command's `body`. If `body` resolves to a number, that becomes the exit code. */
+/** A function that runs the implementation (`body`) of a CLI command. A number from `body` becomes the exit code. */
 export type Run = (body: (signal: AbortSignal) => Promise<number> | Promise<void>) => Promise<void>;

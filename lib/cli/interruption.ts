@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 
-/**
- * Commands that print "run the same command again" after Ctrl-C. A command is not listed if it is read-only, normally
- * ends with Ctrl-C, or runs a program that may not be safe to repeat.
- */
+/** Commands that can be resumed after Ctrl-C, and therefore print "to continue, run the same command again". */
 const REPEATABLE = ["up", "down", "roll", "defrag", "maintain", "backup", "restore", "pki", "grant"];
 
-/** Returns the default advice on how to continue a command after Ctrl-C, if there is any. */
+/**
+ * Returns the default advice to print after Ctrl-C interrupts a CLI command, e.g. "to continue, run the same command
+ * again". Returns undefined if there is no advice for this command.
+ */
 export function howToContinue(command: Command): string | undefined {
   const name = command.name();
   const { all, yes, startOver } = command.opts<{ all?: true; yes?: true; startOver?: true }>();
@@ -19,5 +19,6 @@ export function howToContinue(command: Command): string | undefined {
     return `${again} without --yes, so that it asks before it starts a new step`;
   }
   if (startOver) return `${again} without --start-over`;
+  // The other commands are read-only, normally end with Ctrl-C, or run a program that may not be safe to repeat.
   return REPEATABLE.some((known) => known === name || known === command.parent?.name()) ? again : undefined;
 }

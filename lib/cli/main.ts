@@ -10,14 +10,14 @@ import { howToContinue } from "./interruption";
 import { reportError } from "./report-error";
 
 /**
- * Time within which repeated signals count as one, because under npm a single Ctrl-C arrives twice. A second signal
- * after this time exits immediately, without cleanup.
+ * Time after the first Ctrl-C during which further signals are ignored, because under npm one Ctrl-C arrives twice.
+ * After this time, another signal ends the process immediately, without cleanup.
  */
 const SAME_SIGNAL_MS = 500;
 
 /**
- * Context of the running command, with the advice to print after Ctrl-C. It is kept in a variable because signal
- * handlers run outside the command's async context.
+ * Context of the running CLI command, from which the Ctrl-C handler reads the advice on how to continue. It is a module
+ * variable because signal handlers run outside the command's async context.
  */
 let running: RunContext | undefined;
 
@@ -78,8 +78,8 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
 }
 
 /**
- * Returns the program path to show in suggested commands: `bin/cdktf-etcd` if the CLI runs from its source checkout and
- * is not in PATH, as after `npm run local`. Otherwise returns undefined.
+ * Returns `bin/cdktf-etcd` if suggested commands need that path instead of plain `cdktf-etcd`, else undefined. They
+ * need it when the CLI runs from its source checkout and is not in PATH, as after `npm run local`.
  */
 function programPath(): string | undefined {
   const file = "bin/cdktf-etcd";

@@ -7,7 +7,7 @@ import { CliCommand } from "./common-options";
 import { EXIT, type Run } from "./exit-codes";
 import { terminalOf } from "./output/terminal";
 
-/** The CLI's commands in the order of `--help`: the name, a lazy import of the module, and the heading in the help. */
+/** The CLI's subcommands in `--help` order, each as `[name, lazy import of its module, section of the help]`. */
 const COMMANDS = [
   ["init", () => import("./commands/init.js"), "Deploy:"],
   ["up", () => import("./commands/up.js"), "Deploy:"],
@@ -50,8 +50,8 @@ function helpWidth(): number {
 const TERRAFORM_STEPS = ["aws", () => import("./commands/terraform-steps.js")] as const;
 
 /**
- * Creates the root command. It loads only the command named in `argv`, or all commands if none is named, because
- * loading them all takes longer than running most of them.
+ * Creates the CLI's root Commander command. To start faster, it loads only the subcommand named in `argv`, or all
+ * visible subcommands if none is named.
  */
 export async function program(argv: readonly string[], run: Run): Promise<Command> {
   const root = new CliCommand("cdktf-etcd")
@@ -98,15 +98,14 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
 }
 
 /**
- * Options that are exempt from the check for options that `npm run` has swallowed (`refuseOptionsTakenByNpm`). They can
- * come from npm's own configuration, and the error would print a password in `--user`.
+ * CLI options to skip when checking whether `npm run` has swallowed an option because the user forgot `--`. npm has its
+ * own settings with these names, and reporting the value of `--user` could reveal a password.
  */
 const NPM_OPTIONS = ["--cert", "--key", "--prefix", "--user", "--yes"];
 
 /**
- * Fails if npm has consumed an option that was meant for the command. `npm run verify --cluster=FILE` lacks a `--`, so
- * npm takes the option and leaves only `npm_config_cluster=FILE` in the environment. Without this check, the command
- * would use another cluster.
+ * Throws if `npm run` has swallowed an option because the user forgot `--`, as in `npm run verify --cluster=FILE`.
+ * Without this check, that command would silently use the default cluster.
  *
  * @throws {UsageError}
  */
@@ -120,6 +119,7 @@ function refuseOptionsTakenByNpm(command: Command, argv: readonly string[]): voi
   const short: Readonly<Record<string, string>> = { "--cluster": isDefinition(call) ? call : "" };
   const taken = command.options.flatMap(({ long }) => {
     if (long == null || NPM_OPTIONS.includes(long)) return [];
+    // npm turns `--cluster=FILE` into the environment variable `npm_config_cluster=FILE`.
     const value = process.env[`npm_config_${long.slice(2).replaceAll("-", "_")}`] ?? short[long] ?? "";
     // .npmrc can have a `timeout` in milliseconds, and Electron's packages have a version in `target`.
     if (/^[\d.]*$/.test(value)) return [];

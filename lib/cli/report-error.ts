@@ -44,7 +44,7 @@ export function reportError(error: unknown): ExitCode {
 
 /**
  * Converts "Cannot find module" for a CDKTF package into an error that says what to install, else returns undefined.
- * These packages are optional peer dependencies, because only deploys need them, and they take 400 MB.
+ * The packages can be missing because they are optional peer dependencies: they take 400 MB, and only deploys use them.
  */
 function missingPackage(error: unknown): ExternalError | undefined {
   if (!(error instanceof Error && "code" in error && error.code === "MODULE_NOT_FOUND")) return undefined;
@@ -59,10 +59,7 @@ const NOT_PERMITTED = "check the owner and the permissions of the file and its f
 const NO_PARENT = "check that the parent folder exists and is not read-only";
 const TOO_MANY_FILES = "close other programs, or raise the limit of open files (ulimit -n)";
 
-/**
- * Advice for the user, by errno code, for failures that any file operation can have. Other codes should be handled
- * where they occur, and otherwise count as bugs.
- */
+/** Maps the errno codes of common file system errors, such as a full disk, to advice for the user. */
 const SYSTEM_ERRORS: Readonly<Record<string, string>> = {
   ENOSPC: "free some disk space, then run the same command again",
   EROFS: "run the command in a folder that you can write to",
@@ -78,6 +75,7 @@ function systemError(error: unknown): ExternalError | undefined {
   const { code, syscall, path } = error as NodeJS.ErrnoException;
   // On a read-only file system, Node's recursive mkdir fails with ENOENT.
   const remedy = code === "ENOENT" && syscall === "mkdir" ? NO_PARENT : SYSTEM_ERRORS[code ?? ""];
+  // Other codes should be handled where they occur, and otherwise count as bugs.
   if (remedy === undefined || syscall === undefined) return undefined;
 
   const call = path === undefined ? syscall : `${syscall} ${path}`;

@@ -20,8 +20,8 @@ export async function isAuthEnabled(member: MemberClient): Promise<boolean> {
 }
 
 /**
- * Whether an existing user can log in with a password. etcd reports this only in the error of a login, and only if
- * authentication is enabled.
+ * Whether an existing etcd user has a password. Authentication must be enabled, because etcd reveals the answer only in
+ * the error of a login attempt.
  *
  * @throws EndpointProblem
  */
@@ -59,7 +59,7 @@ export const rolesOf = async (member: MemberClient, name: string): Promise<reado
 
 export interface FullAccess {
   readonly user: string;
-  /** The roles that let the user write all keys: a single role if one is enough, else all roles with write access. */
+  /** The role that lets the user write all keys. If no single role does, all of the user's roles with write access. */
   readonly roles: readonly string[];
 }
 
@@ -96,8 +96,8 @@ async function writableRanges(member: MemberClient, role: string): Promise<reado
 }
 
 /**
- * Whether the permissions' key ranges together cover practically all keys: those from `!` to `~`, without a gap. Keys
- * outside of that range are rare. The ranges are merged because etcd adds up all permissions of a user.
+ * Whether the permissions, added up as etcd does, cover practically all keys. Covering the printable ASCII range from
+ * `!` to `~` is enough, because other keys are rare.
  */
 function coverAllKeys(ranges: readonly IPermission[]): boolean {
   let end: Buffer = Buffer.from("!");

@@ -4,7 +4,8 @@ interface Row {
   readonly kind: ProblemKind;
   readonly pattern: RegExp;
   /**
-   * Applies this error pattern only to calls that need a quorum (true), or that do not (false). @default - all calls
+   * If true, this error pattern applies only to calls that need a quorum. If false, it applies only to other calls.
+   * @default - all calls
    */
   readonly needsQuorum?: boolean;
   /** The error message for the user, or a function that builds it from the call's timeout (0 if unknown). */
@@ -21,12 +22,12 @@ const trustedClient =
   "Use a client certificate that is signed by the member's client CA (--trusted-ca-file).";
 
 /**
- * Matches the error messages of a gRPC call that timed out. gRPC sends the deadline to the server, so etcd may give up
- * before the client does. The message is then "context deadline exceeded" or "Call cancelled".
+ * Matches the error messages of a gRPC call that timed out. These include "context deadline exceeded" and
+ * "Call cancelled", which occur when etcd notices the deadline before the client does.
  */
 const DEADLINE = /DEADLINE_EXCEEDED|Deadline exceeded|CANCELLED: Call cancelled/i;
 
-/** Rule that classifies a timeout as `no-quorum` if the call needs a quorum. */
+/** Error classification rule: a timeout of an etcd request that needs a quorum is reported as `"no-quorum"`. */
 const NOT_COMMITTED: Row = {
   kind: "no-quorum",
   needsQuorum: true,

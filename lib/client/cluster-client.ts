@@ -26,7 +26,7 @@ export interface ClusterClientOptions {
 const HEDGE_AFTER_MS = 300;
 
 export interface HedgeOptions {
-  /** Member to ask first. @default - one whose last call succeeded */
+  /** Member to send the request to first. @default - a random member, preferably one that is not failing */
   readonly first?: MemberClient | undefined;
   readonly signal?: AbortSignal | undefined;
 }

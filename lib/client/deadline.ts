@@ -9,10 +9,7 @@ export async function withDeadline<T>(promise: Promise<T>, ms: number, error: ()
   });
 }
 
-/**
- * Settles like `promise`, or rejects with the signal's reason when it is aborted. `promise` continues, but its result
- * is ignored.
- */
+/** Waits for `promise`, but rejects as soon as `signal` aborts. This does not cancel the work behind `promise`. */
 export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise;
   promise.catch(() => undefined);

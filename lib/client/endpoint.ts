@@ -19,10 +19,10 @@ export interface Address {
 }
 
 /**
- * Parses and normalizes the client URLs in either `endpoints` or `expectation.members`. The gRPC client needs the
- * normalized form: for example, it fails on a trailing slash. Duplicates in `endpoints` are dropped.
+ * Parses a cluster's client URLs, given as either `endpoints` or `expectation.members`, into a list without duplicates.
+ * The URLs are normalized, because gRPC fails on a trailing slash, for example.
  *
- * @throws UsageError that lists all invalid URLs, and those that two members share
+ * @throws UsageError if a URL is invalid, or if two members have the same URL
  */
 export function parseEndpoints(cluster: {
   readonly endpoints?: readonly string[] | undefined;

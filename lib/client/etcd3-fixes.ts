@@ -28,7 +28,7 @@ interface VerifyOptions {
 
 interface Connector {
   connect: (socket: Socket) => Promise<unknown>;
-  /** Options of tls.connect(). */
+  /** The options that the gRPC library passes to Node's `tls.connect()`. `servername` is the host name for SNI. */
   readonly connectionOptions?: { servername?: string };
 }
 
@@ -158,7 +158,7 @@ export function openSnapshot(etcd: Etcd3, options: { deadline: number }) {
 /** A member's status, with the fields that etcd 3.6 has added. */
 interface Status extends IStatusResponse {
   readonly storageVersion: string | undefined;
-  /** Target version of the enabled downgrade. etcd clears it when the downgrade ends. */
+  /** The etcd version to which the cluster is being downgraded. etcd clears it when the downgrade ends. */
   readonly downgradeTarget: string | undefined;
 }
 

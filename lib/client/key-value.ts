@@ -10,7 +10,7 @@ export interface KeyValue {
   readonly leaseId: string;
 }
 
-/** Converts a key-value pair from etcd3, which returns 64-bit numbers as text. */
+/** Converts a key-value pair of the etcd3 library to a `KeyValue`, whose revisions are bigints instead of strings. */
 export function keyValueOf(raw: IKeyValue): KeyValue {
   return {
     key: raw.key,
@@ -24,7 +24,7 @@ export function keyValueOf(raw: IKeyValue): KeyValue {
 /** A range of keys in etcd's format. The end is exclusive. */
 export interface KeyRange {
   readonly key: Buffer;
-  /** End of the range: `undefined` for a single key; a single NUL for all following keys. */
+  /** Exclusive end of the key range. `undefined` selects only `key`; a NUL byte selects `key` and all later keys. */
   readonly range_end?: Buffer;
 }
 
@@ -38,7 +38,7 @@ export function prefixRange(prefix: string | Buffer): KeyRange & { readonly rang
   return { key: start.length === 0 ? Buffer.of(0) : start, range_end: endOfPrefix(start) };
 }
 
-/** Returns the `range_end` for a prefix: its last byte below 0xff is incremented, and the bytes after that are cut. */
+/** Returns the `range_end` that selects all keys with this prefix, e.g. `abd` for `abc`. */
 function endOfPrefix(prefix: Buffer): Buffer {
   for (let last = prefix.length - 1; last >= 0; last -= 1) {
     const byte = prefix[last]!;

@@ -53,10 +53,9 @@ export class Login {
   }
 
   /**
-   * Discards the cached auth token after a call has failed because of an invalid or missing token, so that the next
-   * call logs in again. If the cached token has changed since the call began, it is kept.
+   * Discards the cached auth token if a call has failed because of it, so that the next call logs in again.
    *
-   * @param used the value of `current` before the failed call
+   * @param used the token that was cached before the failed call; a newer token is not discarded
    * @returns whether to retry the call
    */
   discardRejected({ kind }: EndpointProblem, used: Token | undefined): boolean {
@@ -77,11 +76,12 @@ export class Login {
     return this.token;
   }
 
-  /** Requests a new token. A login needs a quorum, and the member takes about 60 ms to check the password. */
+  /** Logs in with the password, and returns a new auth token, or undefined if authentication is not enabled. */
   private async logIn(): Token {
     const { name, password } = this.user;
     const callTimeoutMs = this.callTimeoutMs();
     try {
+      // A login needs a quorum, and the member takes about 60 ms to check the password.
       return (await this.anonymous.auth.authenticate({ name, password })).token;
     } catch (error) {
       const problem = classify(error, { callTimeoutMs, needsQuorum: true });

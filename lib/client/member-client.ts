@@ -13,7 +13,7 @@ export interface MemberClientOptions {
   readonly user?: UserCredentials | undefined;
   /** Returns the timeout for the next call. It is a function so that the timeout can change between calls. */
   readonly callTimeoutMs: () => number;
-  /** Whether the connection is tuned for snapshots; see {@link MemberClient.forSnapshots}. @default false */
+  /** Whether to tune the connection for snapshot downloads; see {@link MemberClient.forSnapshots}. @default false */
   readonly isForSnapshots?: boolean | undefined;
 }
 
@@ -43,13 +43,13 @@ interface Connection {
   isAbandoned: boolean;
 }
 
-/** Factor by which the time limit grows for a call that may have to log in first. */
+/** Multiplier for a call's timeout if the client uses a password, to leave time for a login before the call. */
 const TIMEOUTS_WITH_LOGIN = 2;
 
 /**
- * The client for one member. Each call is one attempt with a deadline, and fails with an `EndpointProblem`. After a
- * connection problem, the next call opens a new connection. Otherwise gRPC would report the last error again ("sticky
- * TF mode", https://github.com/grpc/grpc-node/pull/2602), or keep a dead connection.
+ * A client for a single etcd member, whose calls have a deadline and report failures as `EndpointProblem`. It opens a
+ * new connection after a connection error, because gRPC would keep a dead connection or repeat the old error
+ * (https://github.com/grpc/grpc-node/pull/2602).
  */
 export class MemberClient {
   private connection: Connection | undefined;
@@ -63,7 +63,7 @@ export class MemberClient {
   ) {}
 
   /**
-   * When this member last failed, as a `performance.now()` time; -Infinity if never, or if a call has succeeded since.
+   * When this member last failed, as a `performance.now()` time. It is -Infinity at first and after a successful call.
    */
   get failingSince(): number {
     return this.failedAt > this.succeededAt ? this.failedAt : -Infinity;

@@ -14,7 +14,7 @@ export interface MemberStatus {
   readonly version: string;
   /** Version of the member's storage format, e.g. `3.5.0`. `undefined` before etcd 3.6. */
   readonly storageVersion?: string | undefined;
-  /** The version to which a downgrade is enabled, e.g. `3.5.0`. Members do not report it before etcd 3.6. */
+  /** Target version of the cluster's downgrade, e.g. `3.5.0`, if one is enabled. `undefined` before etcd 3.6. */
   readonly downgradeTarget?: string | undefined;
   readonly dbSizeBytes: number;
   /** Size of the database without its free pages; `undefined` before etcd 3.4. */
@@ -26,7 +26,7 @@ export interface MemberStatus {
   readonly revision: bigint;
   /** All alarms that this member knows, including those of other members. Empty before etcd 3.4. */
   readonly alarms: readonly Alarm[];
-  /** etcd's error messages, for example `etcdserver: no leader`, including alarms. */
+  /** Errors that the member reports in its status, e.g. `etcdserver: no leader`. Active alarms are listed too. */
   readonly errors: readonly string[];
 }
 
@@ -50,24 +50,19 @@ export interface ListedMember {
 /** The outcome of a status request, with its response time. */
 export type StatusAnswer = Answer<MemberStatus> & { readonly tookMs: number };
 
-/** The status and the member list that one endpoint has returned. */
+/** The results of asking one endpoint for its status and its member list. Either request may have failed. */
 export interface MemberFacts {
   readonly endpoint: Endpoint;
   readonly status: StatusAnswer;
   readonly memberList: Answer<readonly ListedMember[]>;
 }
 
-/**
- * Converts an ID to hexadecimal. etcd sends 64-bit IDs as decimal text; a JavaScript number would corrupt them beyond
- * 2^53.
- */
+/** Converts a 64-bit ID from decimal text to hexadecimal. It uses BigInt, because a number is inexact beyond 2^53. */
 const hex = (id: string): string => BigInt(id).toString(16);
 
-/**
- * Whether the member is older than etcd 3.4, and so reports no applied index, size in use, errors or alarms. The
- * version is checked because gRPC decodes a missing number as 0.
- */
+/** Whether the member runs etcd 3.3 or older, whose status lacks `raftAppliedIndex`, `dbSizeInUse` and `errors`. */
 export const hasShortStatus = ({ version }: Pick<MemberStatus, "version">): boolean =>
+  // The fields themselves cannot be tested, because gRPC decodes a missing number as 0.
   /^3\.[0-3]\./.test(version);
 
 /**
@@ -98,6 +93,7 @@ export async function getStatus(member: MemberClient): Promise<MemberStatus> {
     raftIndex: BigInt(reply.raftIndex),
     raftAppliedIndex: hasShortStatus(reply) ? undefined : BigInt(reply.raftAppliedIndex),
     revision: BigInt(reply.header.revision),
+    // Unlike `listAlarms`, this works without a quorum.
     alarms: reply.errors.flatMap((error) => parseAlarm(error) ?? []),
     errors: reply.errors,
   };
@@ -132,40 +128,39 @@ export async function listAlarms(member: MemberClient): Promise<Alarm[]> {
 }
 
 /**
- * Checks that the member can persist and apply a new Raft entry, without writing a key. It does so by listing the
- * alarms, which goes through Raft, needs no role, and works while an alarm is active. The request is sent twice,
- * because a member can apply the first entry before it has persisted it (`raftNode.start` in
- * https://github.com/etcd-io/etcd/blob/main/server/etcdserver/raft.go).
+ * Checks that the member can persist and apply a new Raft entry, without writing a key.
  *
  * @throws EndpointProblem
  */
 export async function passThroughRaft(member: MemberClient): Promise<void> {
+  // Listing the alarms goes through Raft, needs no role, and works while an alarm is active.
   await listAlarms(member);
+  // A second request is needed, because a member can apply the first entry before it has persisted it: `raftNode.start`
+  // in https://github.com/etcd-io/etcd/blob/main/server/etcdserver/raft.go
   await listAlarms(member);
 }
 
 /**
- * Sends a request without logging in, because a login needs a quorum, and retries with a login if etcd requires a user.
- * Only etcd 3.4.42, 3.5.28, 3.6.0 and later do: https://etcd.io/blog/2026/mar20-patch-release/
+ * Sends a request anonymously, and retries with a login if etcd requires a user. The anonymous attempt comes first
+ * because logging in needs a quorum.
  */
 async function callWithoutUser<T>(ask: (options: CallOptions) => Promise<T>): Promise<T> {
   const answer = await settle(ask({ needsQuorum: false, isAnonymous: true }));
   if (answer.ok) return answer.value;
   if (!isAboutUser(answer.problem.kind)) throw answer.problem;
+  // Only etcd 3.4.42, 3.5.28, 3.6.0 and later require a user: https://etcd.io/blog/2026/mar20-patch-release/
   return ask({ needsQuorum: false });
 }
 
 /**
- * Reads the alarm from an error in a member's status, for example `memberID:10276657743932975437 alarm:NOSPACE `.
- * Unlike a request for the list of alarms, the status does not need a quorum.
- *
- * The text is in Go's protobuf format, in which the white space varies and fields with the value 0 are missing. The
- * member is 0 if etcd does not know whose data is corrupt (`CompactHashCheck` in server/etcdserver/corrupt.go).
+ * Parses an alarm from an error string in a member's status, e.g. `memberID:10276657743932975437 alarm:NOSPACE`.
  *
  * @returns `undefined` if the error is not an alarm
  */
 export function parseAlarm(error: string): Alarm | undefined {
+  // The text is in Go's protobuf format, in which the white space varies and fields with the value 0 are missing.
   const type = /\balarm\s*:\s*(\w+)/.exec(error)?.[1];
+  // The ID is 0 if etcd does not know whose data is corrupt (`CompactHashCheck` in server/etcdserver/corrupt.go).
   const memberId = /\bmemberID\s*:\s*(\d+)/.exec(error)?.[1] ?? "0";
   return type === undefined ? undefined : { memberId: hex(memberId), type };
 }

@@ -22,9 +22,10 @@ const CALL_OPTIONS = {
 };
 
 /**
- * gRPC options for downloading snapshots. The flow control window is 16 MiB, the most that etcdctl uses: `bdpLimit` in
- * grpc-go's internal/transport/bdp_estimator.go. There are no pings, because their answers would wait behind a whole
- * window of data.
+ * gRPC options for downloading snapshots: a 16 MiB flow control window, and no keepalive pings. Pings are off because
+ * their replies would queue behind the snapshot data.
+ *
+ * @see `bdpLimit` in grpc-go's internal/transport/bdp_estimator.go, which limits etcdctl's window to the same size
  */
 const SNAPSHOT_OPTIONS = { "grpc-node.flow_control_window": 16 * 2 ** 20 };
 
@@ -71,7 +72,10 @@ export function openEtcd3(
   return limitHandshakes(keepConnections(etcd), leftMs);
 }
 
-/** Returns the gRPC options that check the certificate against the endpoint's host, not the tunnel's address. */
+/**
+ * Returns the gRPC options for connecting through a tunnel. They make TLS check the server certificate against
+ * `serverName` instead of the tunnel's address.
+ */
 function tunnelOptions(url: string, serverName: string) {
   return { "grpc.ssl_target_name_override": serverName, "grpc.default_authority": new URL(url).host };
 }

@@ -1,7 +1,7 @@
 import { CdktfEtcdError } from "../common/errors";
 import { oneLine } from "../common/messages";
 
-/** Why a request failed. The kinds are part of the JSON report, so they must not be renamed. */
+/** Why a request to a member failed. These values appear in the CLI's JSON output, so they must not be renamed. */
 export type ProblemKind =
   /** The machine responds, but nothing listens on the port. */
   | "refused"
@@ -53,11 +53,12 @@ export type ProblemKind =
   | "too-large"
   | "unknown";
 
+// These errors also occur with a healthy cluster, for example one in a private network.
 const outOfReach: readonly ProblemKind[] = ["unreachable", "no-route", "unknown-host", "not-etcd"];
 
 /**
- * Whether this kind of error means that the member cannot be reached from this machine, e.g. for lack of a route. The
- * cluster may still be healthy, for example in a private network.
+ * Whether this kind of error means that the member cannot be reached from this machine: `unreachable`, `no-route`,
+ * `unknown-host`, or `not-etcd` (a different server answers at its address).
  */
 export function isOutOfReach(kind: ProblemKind | undefined): boolean {
   return kind !== undefined && outOfReach.includes(kind);
@@ -81,7 +82,7 @@ export function isAboutUser(kind: ProblemKind | undefined): boolean {
 export class EndpointProblem extends CdktfEtcdError {
   readonly code = "ERR_ENDPOINT";
   readonly kind: ProblemKind;
-  /** The original error message. */
+  /** Text of the underlying error, e.g. from gRPC, before it was reworded for the user. */
   readonly detail: string;
 
   constructor(

@@ -20,11 +20,11 @@ export interface TlsOptions {
   readonly key?: Buffer | undefined;
   /** CA that signed the members' peer certificates. @default - `ca` */
   readonly peerCa?: Buffer | undefined;
-  /** Path of `ca`, for messages. @default - messages do not name the file */
+  /** Path of the CA file, to show in error messages. @default - messages do not name the file */
   readonly caFile?: string | undefined;
-  /** Path of `cert`, for messages. @default - messages do not name the file */
+  /** Path of the client certificate, to show in error messages. @default - messages do not name the file */
   readonly certFile?: string | undefined;
-  /** Path of `key`, to pass to external programs such as etcdctl. @default - unknown */
+  /** Path of the client's private key, to pass to external programs such as etcdctl. @default - unknown */
   readonly keyFile?: string | undefined;
 }
 
@@ -43,16 +43,17 @@ export function trustOf({ ca, caFile }: Pick<TlsOptions, "ca" | "caFile"> = {}):
   return { authorities: certificatesIn(ca), title };
 }
 
-/** Cache of TLS contexts. Creating a context takes milliseconds, or 50 ms without `ca`. */
+/** TLS contexts by options object. They are cached because creating one is slow: 50 ms with the system's CAs. */
 const contexts = new WeakMap<TlsOptions, SecureContext>();
 const NO_OPTIONS: TlsOptions = {};
 
 /**
- * Returns the TLS context for these options. It is cached, so that all connections with them trust the same CAs.
+ * Returns Node's TLS context for these options. Calls with the same options object share one cached context.
  *
  * @throws UsageError if the certificates or the key cannot be used
  */
 export function secureContextOf(tls: TlsOptions = NO_OPTIONS): SecureContext {
+  // The cache also ensures that all connections with these options trust the same CAs.
   const known = contexts.get(tls);
   if (known !== undefined) return known;
   const { ca, cert, key, peerCa } = tls;
@@ -81,6 +82,7 @@ function createContext({ ca, cert, key }: TlsOptions): SecureContext {
   const privateKey = key && privateKeyIn(key);
   try {
     return createSecureContext({
+      // `trustAnchor` is needed because Node before 20.18 and 22.9 ignores `allowPartialTrustChain`.
       ca: authorities.map(trustAnchor),
       // Like Go, also trust certificates that are not self-signed.
       allowPartialTrustChain: true,
@@ -97,12 +99,12 @@ function createContext({ ca, cert, key }: TlsOptions): SecureContext {
   }
 }
 
-/** DER bytes that mark a CA certificate as trusted for TLS servers, as `openssl x509 -addtrust serverAuth` appends. */
+/** DER bytes that `openssl x509 -addtrust serverAuth` appends to a CA certificate to mark it as trusted. */
 const TRUSTED_FOR_SERVERS = Buffer.from("300c300a06082b06010505070301", "hex");
 
 /**
- * Converts a base64 certificate to PEM that is marked as trusted for servers. Node before 20.18 and 22.9 ignores
- * `allowPartialTrustChain`, but trusts intermediate CAs with this mark.
+ * Converts a base64 CA certificate to OpenSSL's `TRUSTED CERTIFICATE` PEM format, so that Node trusts it even if it is
+ * an intermediate CA.
  */
 function trustAnchor(encoded: string): string {
   const der = Buffer.concat([Buffer.from(encoded, "base64"), TRUSTED_FOR_SERVERS]).toString("base64");

@@ -25,7 +25,7 @@ export interface WatchReply {
 
 export interface WatchListener {
   reply(reply: WatchReply): void;
-  /** Called once, when the stream has ended. After `close()`, `problem` is undefined. */
+  /** Called once, when the stream has ended. `problem` is the cause, or undefined if the caller closed the stream. */
   ended(problem: EndpointProblem | undefined): void;
 }
 
@@ -73,7 +73,7 @@ export class RawWatch {
     return new RawWatch(stream, listener);
   }
 
-  /** Starts a watch on this stream. The first reply has `isCreated` or a `problem`. */
+  /** Starts a watch on this stream. The member confirms or rejects it in a reply to the stream's listener. */
   create({ key, range_end, watchId, startRevision }: WatchRequest): void {
     const create_request = {
       key,
@@ -84,11 +84,10 @@ export class RawWatch {
     this.write({ create_request });
   }
 
-  /**
-   * Sends a progress request to check that the stream is alive. The reply has the watch ID -1. In older etcd releases,
-   * it can overtake events of earlier revisions (https://github.com/etcd-io/etcd/issues/15220).
-   */
+  /** Asks the member for a watch progress notification, to check that the stream is alive. */
   requestProgress(): void {
+    // The reply has the watch ID -1. In older etcd releases, it can overtake events of earlier revisions:
+    // https://github.com/etcd-io/etcd/issues/15220
     this.write({ progress_request: {} });
   }
 

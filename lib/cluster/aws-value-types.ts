@@ -18,11 +18,9 @@ export const clientCidr = textAcceptedBy(
   "an IPv4 range like 10.40.0.0/24",
 );
 
-/**
- * Returns the schema for an AWS resource ID that starts with `prefix`, e.g. `vpc`. A CDKTF token is accepted too,
- * because these IDs are not needed to render the instances' user data during synthesis.
- */
+/** Returns a schema that accepts an AWS resource ID such as `vpc-0123456789abcdef0`, or a CDKTF token. */
 export function awsId(prefix: string, what: string) {
+  // Tokens are allowed because these IDs are not needed to render the EC2 user data during synthesis.
   return textOrReference(
     new RegExp(`^${prefix}-[0-9a-f]{8,17}$`),
     `${what} like "${prefix}-0123456789abcdef0"`,
@@ -44,7 +42,7 @@ export const kmsKeyArn = textOrReference(
   "use the key's ARN, not an alias, e.g. arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab",
 );
 
-/** Schema for the ARN of a standard SNS topic. Alarms cannot notify FIFO topics, whose names end with `.fifo`. */
+/** Schema for an SNS topic's ARN. FIFO topics are rejected, because CloudWatch alarms cannot notify them. */
 export const topicArn = textOrReference(
   /^arn:aws[a-z-]*:sns:[a-z0-9-]+:\d{12}:[\w-]+$/,
   "the ARN of a standard SNS topic",

@@ -9,16 +9,16 @@ import { tarballName, tarballUrl } from "./etcd-release";
 export const ACCOUNT_ID_LENGTH = 12;
 
 /**
- * Returns the name of the cluster's S3 bucket: the one in the definition, or `etcd-<name>-<account>-<region>`. The
- * default has the account ID because bucket names are global.
+ * Returns the name of the cluster's S3 bucket: `aws.bucket.name` if set, or else `etcd-<name>-<account>-<region>`.
  *
- * @param accountId the AWS account ID, or a placeholder that instances fill in, so that user data does not depend on it
+ * @param accountId the AWS account ID, or a placeholder for it, which keeps EC2 user data independent of the account
  */
 export function bucketName({ name, aws }: Pick<AwsCluster, "name" | "aws">, accountId: string): string {
   return aws.bucket.name ?? defaultBucketName(name, accountId, aws.region);
 }
 
 export function defaultBucketName(clusterName: string, accountId: string, region: string): string {
+  // The account ID is included because bucket names are global.
   return `etcd-${clusterName}-${accountId}-${region}`;
 }
 
@@ -34,7 +34,7 @@ export function tarballKey({ etcd, aws }: Pick<AwsCluster, "etcd" | "aws">): str
   return `${RELEASE_PREFIX}${build}/${tarballName(etcd.release, aws.architecture)}`;
 }
 
-/** S3 key prefix of the scripts and systemd units that all instances download. */
+/** S3 key prefix of the scripts and systemd units that the members' EC2 instances download. */
 export const PROGRAM_PREFIX = "programs/";
 
 /** S3 key prefixes under which the TLS private keys of members and of client applications are stored. */
@@ -56,8 +56,8 @@ export function clientPrefix(name: string): string {
 }
 
 /**
- * S3 key prefix under which members record their status, e.g. that they have joined. Every member can list these
- * objects, to find out whether the cluster already exists.
+ * S3 key prefix of all members' status objects, such as the markers that show which members have joined the cluster. A
+ * new member lists them to find out whether the cluster already exists.
  */
 export const STATUS_PREFIX = "status/";
 
@@ -66,7 +66,7 @@ export function statusPrefix({ name }: Pick<Member, "name">): string {
   return `${STATUS_PREFIX}${name}/`;
 }
 
-/** Returns the key of the S3 object that marks the member as having joined. The key includes the cluster token. */
+/** Returns the S3 key that marks a member as having joined the cluster: `status/<member>/joined-<cluster token>`. */
 export function joinedKey(
   { etcd }: { readonly etcd: Pick<EtcdConfig, "initialClusterToken"> },
   member: Pick<Member, "name">,
@@ -78,17 +78,18 @@ export function joinedKey(
 export const KEPT_BACKUPS = { hourly: 24, days: 30 } as const;
 
 /**
- * Largest number of keys for which an hourly backup is inspected with `etcdutl snapshot status`, which needs up to 400
- * bytes of memory per key. For a larger backup, only the checksum is verified, and the revision in the backup's name is
- * read just before the snapshot.
+ * Maximum number of etcd keys for which the hourly backup job checks its snapshot with `etcdutl snapshot status`. That
+ * command needs up to 400 bytes of memory per key, so larger snapshots only have their checksum verified.
+ *
+ * The command also supplies the revision for the backup's name. Without it, the job asks etcd just before the snapshot.
  */
 export const MAX_INSPECTED_KEYS = 200_000;
 
 export const BACKUP_KEYS = {
   all: "backups/",
   /**
-   * S3 key of the hourly backups, which are versions of a single object. Only noncurrent versions expire, so the latest
-   * backup is always kept.
+   * S3 key to which each hourly backup is uploaded as a new object version. S3 expires only noncurrent versions, so the
+   * latest backup is always kept.
    */
   hourly: "backups/hourly.db.gz",
   /** S3 key prefix of the daily backups. Each is a copy of the day's first hourly backup. */
@@ -97,14 +98,13 @@ export const BACKUP_KEYS = {
   manual: "backups/manual/",
 } as const;
 
-/**
- * Keys of the S3 objects with which `cdktf-etcd restore` coordinates a restore on AWS. Members can read only `request`
- * and `backup`.
- */
+/** Keys of the S3 objects through which the CLI and the members' EC2 instances coordinate a restore from a backup. */
 export const RESTORE_KEYS = {
   all: "restore/",
+  // Other commands that change the cluster take this lock too.
   lock: "restore/lock.json",
   record: "restore/record.json",
+  // Members can read only the following two objects.
   request: "restore/request.json",
   backup: "restore/backup.db.gz",
 } as const;
@@ -112,7 +112,10 @@ export const RESTORE_KEYS = {
 /** How often each EC2 instance polls the cluster's S3 bucket to find out whether a restore has started. */
 export const RESTORE_POLL_SECONDS = 30;
 
-/** Returns the S3 keys to which a member uploads its reply and its database during a restore. `all` is their prefix. */
+/**
+ * Returns the S3 keys that a member writes during a restore: `reply` for the result of each step, and `database` for a
+ * copy of its etcd database. `all` is the prefix of both keys.
+ */
 export function replyKeys({ name }: Pick<Member, "name">): Record<"all" | "reply" | "database", string> {
   const all = `${RESTORE_KEYS.all}${name}/`;
   return { all, reply: `${all}reply.json`, database: `${all}db.gz` };
@@ -137,9 +140,9 @@ export interface TarballRequest {
 }
 
 /**
- * Returns the URL, checksum and local path of the cluster's release tarball.
+ * Returns the URL, checksum and local path of the cluster's etcd release tarball.
  *
- * @throws {TypeError} if the sha256 is unknown, which the definition's rules prevent.
+ * @throws {TypeError} if the checksum is unknown, which cannot happen with a validated definition
  */
 export function tarballRequest({ etcd, aws }: Pick<AwsCluster, "etcd" | "aws">): TarballRequest {
   const sha256 = etcd.sha256[aws.architecture];

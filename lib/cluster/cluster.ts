@@ -10,21 +10,21 @@ export type Target = (typeof TARGETS)[number];
 /** A member of the cluster. */
 export interface Member {
   /**
-   * Zero-based number of the member, from which default addresses and ports are derived. A member of an existing local
-   * cluster keeps its number when the member list changes.
+   * Zero-based number of the member, from which its default address and ports are derived. Deployed local members keep
+   * their numbers when others are added or removed, so that their ports do not change.
    */
   readonly index: number;
   /** `ETCD_NAME`, unique in the cluster. */
   readonly name: string;
-  /** Address at which peers and clients reach the member: IPv4, or for the `ssh` target also IPv6 or a DNS name. */
+  /** The member's advertised address: IPv4, or for the `ssh` target also IPv6 or a DNS name. */
   readonly address: string;
-  /** Address that clients use instead of `address` (SSH only). */
+  /** Separate address at which clients reach the member, while peers use `address`. Only for the `ssh` target. */
   readonly clientAddress?: string | undefined;
   /** URL for other members, e.g. `http://10.40.0.10:2380`. */
   readonly peerUrl: string;
   /** URL for clients, e.g. `http://10.40.0.10:2379`. */
   readonly clientUrl: string;
-  /** URL of `/metrics` and `/health` without TLS, if enabled. */
+  /** Plain HTTP base URL at which the member serves `/metrics` and `/health`; undefined without a metrics port. */
   readonly metricsUrl: string | undefined;
 }
 
@@ -33,7 +33,7 @@ export interface AwsMember extends Member {
   readonly subnet: AwsSubnet;
 }
 
-/** Paths of a CA, a certificate and its key. `{member}` stands for the name of the member. */
+/** Paths of a CA file, a certificate and its key. A path may contain `{member}`, a placeholder for a member's name. */
 export interface TlsFiles {
   readonly caFile: string;
   readonly certFile: string;
@@ -46,7 +46,7 @@ export interface Tls {
   readonly pkiFolder: string | undefined;
   /** More DNS names and IP addresses for the members' server certificates. */
   readonly extraNames?: readonly string[] | undefined;
-  /** How long new certificates are valid, apart from CAs. @default - five years */
+  /** How long newly issued member and client certificates are valid. @default - five years */
   readonly lifetimeMs?: number | undefined;
   readonly client: TlsFiles;
   readonly peer: TlsFiles;
@@ -59,7 +59,8 @@ export interface EtcdConfig {
   /** Exact etcd release, e.g. `3.6.14`; undefined to use the etcd binary that is installed (local target only). */
   readonly release: string | undefined;
   /**
-   * Whether {@link release} is cdktf-etcd's default. If so, updating cdktf-etcd can raise it to a newer patch release.
+   * Whether the etcd release is cdktf-etcd's default, rather than one pinned in the definition. The default can move to
+   * a newer patch release when cdktf-etcd is updated.
    */
   readonly isDefaultRelease: boolean;
   /** sha256 of the release tarball for each architecture. */
@@ -67,7 +68,7 @@ export interface EtcdConfig {
   /** Base URL of tarballs: `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`. */
   readonly downloadBaseUrl: string;
   readonly initialClusterToken: string;
-  /** Settings of the hourly backups; undefined if they are turned off. Local clusters ignore them. */
+  /** Configuration of the hourly backups, which only AWS and SSH clusters take; undefined if they are turned off. */
   readonly backup:
     | { readonly folder: string; readonly maxDiskPercent: number; readonly copyCommand?: string | undefined }
     | undefined;
@@ -83,22 +84,28 @@ export const DEFAULT_DATA_DIR = "/var/lib/etcd";
 
 export const DEFAULT_BACKUP = { folder: "/var/backups/etcd", maxDiskPercent: 25 } as const;
 
-/** Where machines download etcd: from the cluster's bucket, or from the download URL. */
+/** Where EC2 instances download etcd from: the cluster's S3 bucket, or directly from `etcd.downloadBaseUrl`. */
 export const ETCD_SOURCES = ["bucket", "download"] as const;
 export type EtcdSource = (typeof ETCD_SOURCES)[number];
 
 interface ClusterOf<M extends Member> {
   readonly name: string;
-  /** @internal The value of `--stack` that selects this cluster, if it is defined in the user's own CDKTF stack. */
+  /**
+   * @internal Value of the CLI's `--stack` option for this cluster, e.g. `cdktf.out/stacks/prod`. Set only if the
+   * cluster is defined in the user's own CDKTF stack.
+   */
   readonly stackOption?: string | undefined;
-  /** @internal Metadata that `cdktf synth` saved, if the cluster was loaded from the user's own synthesized stack. */
+  /**
+   * @internal Details of the user's own CDKTF stack that defines this cluster, such as its Terraform resource
+   * addresses. Set only if the cluster was loaded from the output of `cdktf synth`.
+   */
   readonly stack?: OwnStack | undefined;
   readonly members: readonly M[];
-  /** Names of learners that were added by hand. `verify` accepts them, although they are not in `members`. */
+  /** Names of learners added by hand with etcdctl, which `cdktf-etcd verify` must not report as unexpected members. */
   readonly learners: readonly string[];
   readonly etcd: EtcdConfig;
   readonly tls: Tls | undefined;
-  /** Whether a deploy enables or disables etcd's authentication. @default - the cluster's current setting is kept */
+  /** Whether etcd's authentication should be enabled. @default - a deploy leaves it as it is */
   readonly auth?: boolean | undefined;
   readonly postDeployCheck: boolean;
 }
@@ -106,7 +113,7 @@ interface ClusterOf<M extends Member> {
 export interface LocalCluster extends ClusterOf<Member> {
   readonly target: "local";
   readonly local: {
-    /** Path of an etcd binary, from the definition. */
+    /** Path of the etcd binary to run, if the definition sets `local.etcdPath`. */
     readonly etcdPath: string | undefined;
   };
 }
@@ -126,8 +133,8 @@ export interface OwnStack {
   /** Terraform addresses of the cluster's resources, without `count` or `for_each` indexes. */
   readonly resources: readonly string[];
   /**
-   * Number of certificate problems, such as missing files, when the stack was synthesized. If there are fewer now, the
-   * stack is outdated and must be synthesized again.
+   * Number of certificate problems, such as missing files, when the stack was synthesized. The CLI uses it to detect
+   * that certificates were fixed afterwards, and then asks for a new `cdktf synth`.
    */
   readonly certificateProblems: number;
 }
@@ -156,17 +163,20 @@ export interface SshCluster extends ClusterOf<Member & SshMachine> {
   readonly dataDir: string;
 }
 
-/** A validated cluster definition, with all member names, addresses and defaults filled in. */
+/** A validated cluster definition, with member names, addresses and defaults filled in. */
 export type Cluster = LocalCluster | AwsCluster | SshCluster;
 
 export interface AwsSubnet {
-  /** ID of an existing subnet. */
+  /** ID of an existing subnet; undefined if cdktf-etcd creates the subnet. */
   readonly id: string | undefined;
   readonly cidr: string;
   readonly availabilityZone: string;
 }
 
-/** Keys of the definition's `aws` section that {@link Aws} redeclares with a different type. */
+/**
+ * Keys of the definition's `aws` section that the interface {@link Aws} redeclares, with defaults filled in and sizes
+ * converted.
+ */
 type ResolvedKeys = "rootVolume" | "network" | "clientAccess" | "dataVolume" | "state";
 
 /** The `aws` section of the definition, with defaults filled in. */
@@ -182,8 +192,8 @@ export interface Aws extends Immutable<Omit<ParsedAws, ResolvedKeys>> {
     readonly cidr: string | undefined;
     readonly subnets: readonly AwsSubnet[];
     /**
-     * Whether `subnets` are the defaults, because the definition lists none. Terraform then ignores changes to their
-     * availability zones, since a newer cdktf-etcd may have different defaults.
+     * Whether cdktf-etcd chose the subnets, because the definition lists none. If so, Terraform ignores changes to
+     * their availability zones, so that new defaults in a later cdktf-etcd do not replace the subnets.
      */
     readonly hasDefaultSubnets: boolean;
     readonly internet: Internet;
@@ -196,8 +206,8 @@ export interface Aws extends Immutable<Omit<ParsedAws, ResolvedKeys>> {
     readonly cidrs: readonly string[];
     readonly securityGroupIds: readonly string[];
     /**
-     * Whether the definition sets neither `cidrs` nor `securityGroupIds`. `cidrs` is then the range of the new VPC, or
-     * empty in an existing VPC.
+     * Whether the default client access applies, because the definition sets neither `cidrs` nor `securityGroupIds`.
+     * The default allows all addresses in a new VPC, and none in an existing VPC.
      */
     readonly isDefault: boolean;
   };

@@ -11,7 +11,7 @@ import { readYaml } from "./yaml";
 /**
  * Validates a cluster definition given as an object, and returns it with defaults and member addresses filled in.
  *
- * @throws {DefinitionError} with all invalid values or, if there are none, all conflicts between values
+ * @throws {DefinitionError} listing the invalid or conflicting values
  */
 export function defineCluster(definition: ClusterDefinition & { readonly target: "aws" }): AwsCluster;
 export function defineCluster(definition: ClusterDefinition): Cluster;
@@ -21,7 +21,9 @@ export function defineCluster(definition: ClusterDefinition): Cluster {
   return cluster;
 }
 
-/** Creates the validation error for a definition given as an object, whose issues have no file name or line number. */
+/**
+ * Creates an error that lists a definition's validation issues by key path, e.g. `aws.region`, without line numbers.
+ */
 export function definitionError(issues: readonly PlacedIssue[]): DefinitionError {
   return new DefinitionError(
     issues.map(({ path, message, remedy }) => ({ path: formatPath(path), message, remedy })),
@@ -51,14 +53,14 @@ export interface ParseOptions {
   readonly file?: string | undefined;
   /** Reads the list of members from the file named by `ssh.membersFrom`. @default - `ssh.membersFrom` is ignored */
   readonly readMembers?: ((file: string) => unknown) | undefined;
-  /** @internal Provides the members of local clusters that are already deployed, so that they keep their ports. */
+  /** @internal Looks up the members of an already deployed local cluster, so that they keep their ports. */
   readonly localMembers?: KnownMembers | undefined;
 }
 
 /**
  * Parses and validates the text of a `cluster.yaml`, and returns the cluster with defaults and addresses filled in.
  *
- * @throws {DefinitionError} with the lines of all invalid values or, if there are none, of all conflicts between values
+ * @throws {DefinitionError} listing the invalid or conflicting values, with their line numbers
  */
 export function parseCluster(text: string, options: ParseOptions = {}): Cluster {
   const { file = "cluster.yaml", readMembers, localMembers } = options;
@@ -83,10 +85,7 @@ export function parseCluster(text: string, options: ParseOptions = {}): Cluster 
   throw new DefinitionError(inFileOrder(issues.map(place)));
 }
 
-/**
- * Validates a definition, and returns either the cluster with its defaults filled in, or the issues found. Rules that
- * involve several values are checked only if every single value is valid.
- */
+/** Validates a definition, and returns either the cluster with its defaults filled in, or the issues found. */
 export function examine(
   input: unknown,
   definedIn: DefinedIn,
@@ -94,6 +93,7 @@ export function examine(
 ): { cluster: Cluster | undefined; issues: PlacedIssue[] } {
   const { success, data } = definitionSchema.safeParse(input);
   if (!success) return { cluster: undefined, issues: schemaIssues(definitionSchema, input) };
+  // Rules that involve several values are checked only once each value is valid by itself.
   const issues = RULES.flatMap((rule) => [...rule(data, definedIn)]);
   return { cluster: issues.length === 0 ? resolve(data, localMembers) : undefined, issues };
 }

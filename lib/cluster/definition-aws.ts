@@ -29,7 +29,7 @@ export type Image = (typeof IMAGES)[number];
 const INTERNET = ["none", "nat", "public"] as const;
 export type Internet = (typeof INTERNET)[number];
 
-/** Default root volume size, enough for all values of `image`. etcd's binaries and logs need less than 1 GiB. */
+/** Default root volume size. It fits every OS in `aws.image`, plus etcd's binaries and logs (less than 1 GiB). */
 export const ROOT_VOLUME_SIZE_BYTES = 8 * BYTES_PER_GIB;
 
 const volumeSize = size({ min: 1 }).refine((bytes) => bytes % BYTES_PER_GIB === 0, {
@@ -48,7 +48,7 @@ const subnetKeys = keys({
 });
 
 const networkKeys = keys({
-  /** ID of an existing VPC; requires `subnets` with IDs. It has no clients by default. @default - a new VPC */
+  /** ID of an existing VPC; requires `subnets` with IDs. Clients must be allowed explicitly. @default - a new VPC */
   vpcId: awsId("vpc", "a VPC ID").optional(),
   /** IPv4 range of the new VPC, /16 to /24. @default "10.40.0.0/16" */
   cidr: cidr.optional(),
@@ -87,37 +87,37 @@ const clientAccessKeys = keys({
   cidrs: z.array(clientCidr).optional(),
   /** Security groups that may connect to the client port. @default - none */
   securityGroupIds: z.array(awsId("sg", "a security group ID")).optional(),
-  /** Confirms `0.0.0.0/0`, or another range larger than a /8, in `cidrs`. @default false */
+  /** Must be true if `cidrs` allows clients from `0.0.0.0/0`, or from any range larger than a /8. @default false */
   openToEveryone: boolean().default(false),
 });
 
 const metricsAccessKeys = keys({
-  /** IPv4 ranges that may connect to the metrics port, each at most a /8. @default - none */
+  /** IPv4 ranges that may connect to the metrics port, each no larger than a /8. @default - none */
   cidrs: z.array(clientCidr).default([]),
   /** Security groups that may connect to the metrics port. @default - none */
   securityGroupIds: z.array(awsId("sg", "a security group ID")).default([]),
 });
 
 /**
- * Schema of `aws.dataVolume`. The defaults are the size that kops uses, and gp3's baseline performance, which costs
- * nothing extra.
+ * Schema of `aws.dataVolume`, each member's EBS volume for etcd's data. The default size follows kops; the default IOPS
+ * and throughput are gp3's free baseline.
  * @see https://docs.aws.amazon.com/ebs/latest/userguide/general-purpose.html
  * @see https://github.com/kubernetes/kops/blob/master/pkg/model/master_volumes.go
  */
 const dataVolumeKeys = keys({
   /**
-   * Size in whole GiB: at least twice `etcd.settings.quotaBackendBytes`, and 4.5 times for hourly backups. You can
-   * increase it while etcd is running, but not decrease it.
+   * Size of each data volume in whole GiB. It needs at least twice `etcd.settings.quotaBackendBytes`, or 4.5 times that
+   * quota with hourly backups. You can increase the size while etcd is running, but not decrease it.
    * @default "20GiB"
    */
   size: volumeSize.prefault("20GiB"),
-  /** IOPS, within the limits of gp3. @default 3000 */
+  /** Provisioned IOPS of each member's EBS data volume, within gp3's limits. @default 3000 */
   iops: integer({ min: 1 }).default(3000),
   /** Throughput in MiB/s, within the limits of gp3. @default 125 */
   throughputMiBps: integer({ min: 1 }).default(125),
   /**
-   * ARN of a KMS key, not of an alias: EBS returns the key's ARN, and Terraform replaces the volume if the ARN
-   * differs.
+   * ARN of the KMS key that encrypts the data volumes. Aliases are rejected: EBS reports the key's ARN, so Terraform
+   * would see a difference and replace the volume.
    * @default - the account's default EBS key
    */
   kmsKeyId: kmsKeyArn.optional(),
@@ -134,16 +134,16 @@ const dnsKeys = keys({
    * Domain, e.g. `etcd.example.internal`; members get the names `<member>.<domain>`, which their certificates contain.
    */
   domain: domainName,
-  /** ID of an existing private zone. @default - a new zone for the members' VPC */
+  /** ID of an existing Route 53 private hosted zone. @default - a new zone for the members' VPC */
   zoneId: textOrReference(/^Z[0-9A-Z]{8,31}$/, 'a hosted zone ID like "Z0123456789ABCDEFGHIJ"').optional(),
 });
 
 const stateKeys = keys({
-  /** Name of an existing bucket. Versioning is recommended. */
+  /** Name of an existing S3 bucket for the Terraform state. Versioning is recommended. */
   bucket: existingBucketName,
-  /** Key of the state in the bucket. @default - `cdktf-etcd/<name>-aws.tfstate` */
+  /** S3 key of the Terraform state file. @default - `cdktf-etcd/<name>-aws.tfstate` */
   key: stateKey.optional(),
-  /** Region of the bucket. @default - `aws.region` */
+  /** Region of the S3 bucket for the Terraform state. @default - `aws.region` */
   region: region.optional(),
   /** ARN of a KMS key for the state. @default - the bucket's own encryption */
   kmsKeyId: kmsKeyArn.optional(),
@@ -183,7 +183,7 @@ const awsKeys = keys({
   cloudInit: cloudInitKeys.prefault({}),
   /** Each member's root volume. @default - 8GiB gp3 */
   rootVolume: keys({
-    /** Size in whole GiB, at least that of the AMI. @default "8GiB" */
+    /** Size of the root volume in whole GiB. It must be at least as large as the AMI. @default "8GiB" */
     size: volumeSize.default(ROOT_VOLUME_SIZE_BYTES),
   }).prefault({}),
   /**
@@ -193,7 +193,7 @@ const awsKeys = keys({
   network: networkKeys.prefault({}),
   /** Clients that may connect to port 2379. @default - all addresses in the new VPC */
   clientAccess: clientAccessKeys.prefault({}),
-  /** Scrapers, e.g. Prometheus, that may connect only to `etcd.metricsPort`. @default - only the clients */
+  /** Who may scrape `etcd.metricsPort`, e.g. Prometheus; opens nothing else. @default - only the clients */
   metricsAccess: metricsAccessKeys.prefault({}),
   /** Each member's data volume. @default - 20GiB gp3, 3000 IOPS, 125 MiB/s */
   dataVolume: dataVolumeKeys.prefault({}),
@@ -202,7 +202,7 @@ const awsKeys = keys({
    * @default - a new bucket with its own KMS key
    */
   bucket: keys({
-    /** Name of the bucket. @default - `etcd-<name>-<account>-<region>` */
+    /** Name of the cluster's S3 bucket. @default - `etcd-<name>-<account>-<region>` */
     name: newBucketName.optional(),
     /**
      * ARN of the KMS key that encrypts the bucket. It cannot be set, changed or removed after the first deploy.
@@ -222,23 +222,21 @@ const awsKeys = keys({
    */
   rolePath: iamPath.default("/"),
   /**
-   * ARNs of further IAM policies for the members' roles, e.g. to encrypt the sessions of Session Manager with a KMS
-   * key.
+   * ARNs of additional IAM policies for the members' roles, e.g. to encrypt Session Manager sessions with a KMS key.
    * @default - none
    */
   rolePolicyArns: z.array(policyArn).default([]),
   /** `spread` puts each member on a different rack, with an EC2 placement group. @default "spread" */
   placement: oneOf(["spread", "none"]).default("spread"),
   /**
-   * EC2's termination protection. Plans that replace or destroy an instance fail: first deploy with `false`, then
-   * replace or destroy it.
+   * EC2's termination protection. If enabled, plans that replace or destroy an instance fail, so deploy with `false`
+   * first.
    * @default false
    */
   terminationProtection: boolean().default(false),
   /**
-   * Terraform's `prevent_destroy` for data volumes and network interfaces: plans that would destroy one, or change a
-   * member's address, fail. The bucket is also protected. To destroy the cluster, deploy once with `false`, then
-   * destroy.
+   * Sets Terraform's `prevent_destroy` on data volumes and network interfaces. Plans fail if they would destroy one or
+   * change a member's address. The bucket is also protected. Before destroying the cluster, deploy once with `false`.
    * @default true
    */
   preventDestroy: boolean().default(true),
@@ -264,13 +262,13 @@ const awsKeys = keys({
     topicArn: topicArn,
   }).optional(),
   /**
-   * Terraform's state in S3, with a lock file. Requires Terraform 1.10 or OpenTofu 1.10.
+   * Stores Terraform's state in S3, with a lock file. Requires Terraform 1.10 or OpenTofu 1.10.
    * @default - a file in the project's folder
    */
   state: stateKeys.optional(),
   /**
-   * Tags for all resources, in addition to `Name`, `etcd-cluster` and `etcd-member`. At most 45 tags, with
-   * letters, digits, spaces and `_.:/=+-@`.
+   * Tags for all resources, in addition to cdktf-etcd's own tags. At most 45 tags, with letters,
+   * digits, spaces and `_.:/=+-@`.
    * @default {}
    */
   tags: tags.default({}),

@@ -26,11 +26,12 @@ const REFERENCE = /\{TfToken\[|-8\.10956\d+e\+298/;
 const UNWRITABLE = /(?![\n\t])[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
 
 /**
- * Returns a schema for multi-line text in EC2 user data, which rejects CDKTF tokens and control characters. Its errors
- * do not quote the text, which can be long.
+ * Returns a schema for text in EC2 user data. The schema rejects CDKTF tokens, and control characters other than
+ * newlines and tabs. `allowed` describes the expected value in errors, e.g. `a shell command`.
  */
 const lines = (allowed: string) =>
   textAcceptedBy((value) => {
+    // The errors do not quote the text, because it can be long.
     if (REFERENCE.test(value)) {
       const remedy = "write the value itself, or let a command read it, e.g. from an SSM parameter";
       return { ok: false, message: "must not contain a reference: user data is fixed at synthesis", remedy };
@@ -41,11 +42,11 @@ const lines = (allowed: string) =>
   }, allowed);
 
 const fileKeys = keys({
-  /** Absolute path. The paths of etcd and of cdktf-etcd are reserved. */
+  /** Absolute path of the file that cloud-init writes. Paths that etcd or cdktf-etcd use are not allowed. */
   path,
   /** Text of the file, which is written unchanged. */
   content: lines("text"),
-  /** Octal mode, in quotes. The owner is root. @default "0644" */
+  /** File permissions as a quoted octal number. The file belongs to root. @default "0644" */
   permissions: text(/^0[0-7]{3}$/, 'an octal mode like "0644"').default("0644"),
 });
 

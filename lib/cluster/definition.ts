@@ -32,7 +32,7 @@ const port = integer({ min: 1, max: 65535 });
 const unprivilegedPort = integer({ min: 1024, max: 65535 });
 
 /**
- * Allowed cluster sizes. More members make writes slower without a benefit.
+ * Allowed numbers of members. The limit is seven, because larger clusters write more slowly for little benefit.
  * https://etcd.io/docs/v3.6/faq/#what-is-maximum-cluster-size
  */
 const MEMBER_COUNTS: readonly number[] = [1, 2, 3, 4, 5, 6, 7];
@@ -83,40 +83,43 @@ const memberKeys = keys({
   /** `ETCD_NAME` of the member, unique in the cluster: letters, digits, `.`, `_` and `-`, at most 63 characters. */
   name: memberName,
   /**
-   * Address for other members and clients. Required for the target `ssh`: an IP address or a DNS name. On AWS, it must
-   * be an IPv4 address in a subnet.
+   * Address at which peers and clients reach this member. Required for the target `ssh`: an IP address or a DNS name.
+   * On AWS, it must be an IPv4 address in a subnet.
    * @default - on AWS, the subnet's 11th address (the 5th in a /27 or /28), and then the following ones
    */
   address: memberAddress.optional(),
   /** For the target `ssh`: IP address or DNS name for clients, if they use a different network. @default - `address` */
   clientAddress: memberAddress.optional(),
   /**
-   * For the target `ssh`: a public address, a host name, or a `Host` in `~/.ssh/config`.
+   * Host that the target `ssh` logs in to: a public address, a host name, or a `Host` in `~/.ssh/config`.
    * @default - `address`
    */
   sshHost: text(SSH_HOST, "a host name or an address").optional(),
   /**
-   * For the target `ssh`: the machine's public key, as in `/etc/ssh/ssh_host_ed25519_key.pub`.
+   * For the target `ssh`: the machine's public SSH host key, as in `/etc/ssh/ssh_host_ed25519_key.pub`.
    * @default - from your known hosts
    */
   hostKey: text(HOST_KEY, 'a public key like "ssh-ed25519 AAAA…"').optional(),
 });
 
 const sshKeys = keys({
-  /** Login name: `root`, or a user with `sudo`. @default - as for `ssh` */
+  /** SSH login name: `root`, or a user with `sudo`. @default - as for `ssh` */
   user: text(SSH_USER, "a user name").optional(),
-  /** Port of sshd. @default - as for `ssh` */
+  /** SSH port of the members' machines. @default - as for `ssh` */
   port: port.optional(),
   /**
-   * File with the output of `terraform output -json` or `cdktf deploy --outputs-file`, relative to this one. Its output
-   * `etcd_members` replaces `members`.
+   * File from `terraform output -json` or `cdktf deploy --outputs-file` whose output `etcd_members` is used instead of
+   * `members`. The path is relative to the definition file.
    * @default - none
    */
   membersFrom: text(/^.+$/, "the path of a file").optional(),
 });
 
 const backupKeys = keys({
-  /** Over SSH: folder on each member's machine, ideally a network share. @default "/var/backups/etcd" */
+  /**
+   * For clusters deployed over SSH: backup folder on each machine, ideally a network share.
+   * @default "/var/backups/etcd"
+   */
   folder: absolutePath("/mnt/backups/etcd").default(DEFAULT_BACKUP.folder),
   /**
    * Over SSH: how much of the folder's disk hourly backups may fill, in percent. The latest backup is always kept.
@@ -124,8 +127,8 @@ const backupKeys = keys({
    */
   maxDiskPercent: integer({ min: 1, max: 100 }).default(DEFAULT_BACKUP.maxDiskPercent),
   /**
-   * Over SSH: Bash command that copies each backup to a second place. It runs as root on the member's machine, for up
-   * to 30 minutes, and `$1` is the backup's path. Keep its credentials in a file on the machine.
+   * Bash command that copies a member's latest backup off its machine, for clusters deployed over SSH. It runs there as
+   * root for up to 30 minutes, and `$1` is the backup's path. Keep its credentials in a file on the machine.
    * @default - none
    */
   copyCommand: text(
@@ -137,8 +140,8 @@ const backupKeys = keys({
 
 const etcdKeys = keys({
   /**
-   * Where members on AWS download etcd: `bucket` is the cluster's bucket, to which the deploy uploads the tarball, so
-   * that members do not need internet access; `download` is `downloadBaseUrl`.
+   * Where AWS members get etcd: from the cluster's S3 bucket (`bucket`), or from `downloadBaseUrl` (`download`). The
+   * deploy uploads the tarball to the bucket, so that members need no internet access.
    * @default "bucket"
    */
   source: oneOf(ETCD_SOURCES).default("bucket"),
@@ -168,9 +171,9 @@ const etcdKeys = keys({
    * @default - the cluster's name
    */
   initialClusterToken: memberName.optional(),
-  /** Over SSH: port for clients. @default 2379 */
+  /** etcd's client port, for the target `ssh`. @default 2379 */
   clientPort: unprivilegedPort.default(CLIENT_PORT),
-  /** Over SSH: port for other members. @default 2380 */
+  /** The port on which members listen for peer traffic (`ssh` target only). @default 2380 */
   peerPort: unprivilegedPort.default(PEER_PORT),
   /**
    * Over SSH: whether the client port listens on all interfaces, e.g. for a virtual IP address. Requires TLS.
@@ -178,18 +181,20 @@ const etcdKeys = keys({
    */
   listenOnAllInterfaces: boolean().default(false),
   /**
-   * Over SSH: folder on each machine for `data` and `old-data-*`. It must belong to root, and be empty or missing. It
-   * cannot be changed later.
+   * For clusters deployed over SSH: folder on each machine for etcd's data directory (`data`) and earlier ones
+   * (`old-data-*`). Before the first deploy, it must be missing, or empty and owned by root. It cannot be changed
+   * later.
    * @default "/var/lib/etcd"
    */
   dataDir: dataFolder.default(DEFAULT_DATA_DIR),
   /**
-   * Port for `/metrics` and `/health` over plain HTTP; local members add `portStep`.
+   * Plain-HTTP port for `/metrics` and `/health`. Local members' ports are `portStep` apart.
    * @default - none; both are served on the client URL only
    */
   metricsPort: port.optional(),
   /**
-   * Hourly backups, or `false` for none. Local clusters have only those of `cdktf-etcd backup take`.
+   * Settings for hourly backups, or `false` to disable them. Local clusters have no hourly backups; use `cdktf-etcd
+   * backup take`.
    * @default - the last 24 are kept, and one per day for 30 days
    */
   backup: z
@@ -203,9 +208,9 @@ const etcdKeys = keys({
 });
 
 const tlsFilesKeys = keys({
-  /** PEM file of the CA that signed the other side's certificate. */
+  /** PEM file of the trusted CA, which is used to verify the certificates that clients or members present. */
   caFile: absolutePath("/etc/etcd/tls/ca.crt"),
-  /** PEM certificate; `{member}` stands for the member's name. */
+  /** Path of the PEM certificate. `{member}` in the path is replaced with the member's name. */
   certFile: absolutePath("/etc/etcd/tls/{member}.crt"),
   /** PEM private key; `{member}` stands for the member's name. */
   keyFile: absolutePath("/etc/etcd/tls/{member}.key"),
@@ -219,19 +224,19 @@ const tlsKeys = keys({
    */
   extraNames: z.array(hostName).optional(),
   /**
-   * How long the certificates of members and clients are valid, from `1m` (one minute) to `3650d`. They are due for
-   * renewal in the last third of this time, at most 30 days. Cannot be combined with your own files.
+   * Lifetime of member and client certificates, from `1m` (one minute) to `3650d`. Renewal is due in the last third of
+   * the lifetime, at most 30 days before expiry. Cannot be combined with your own certificate files.
    * @default "1825d"
    */
   lifetime: days({ min: 60_000, max: 3650 * 86_400_000 }).optional(),
   /**
-   * Your own files for connections between clients and members, on each member. Needs `peer` and `operator`.
+   * Your own TLS files for serving clients, as paths on each member. Needs `tls.peer` and `tls.operator`.
    * @default - from `pki/<name>`
    */
   client: tlsFilesKeys.optional(),
-  /** Your own files for connections between members, on each member. @default - from `pki/<name>` */
+  /** Paths of your own peer TLS files on each member. @default - from `pki/<name>` */
   peer: tlsFilesKeys.optional(),
-  /** Your own files for `verify` and `status`, on this machine. @default - from `pki/<name>` */
+  /** Your own TLS files for `verify` and `status`, stored locally. @default - from `pki/<name>` */
   operator: tlsFilesKeys.optional(),
 });
 
@@ -242,7 +247,7 @@ const localKeys = keys({
   clientPort: port.default(CLIENT_PORT),
   /** Peer port of the first member. @default 2380 */
   peerPort: port.default(PEER_PORT),
-  /** Added to the ports of each further member. @default 10 */
+  /** Port offset between consecutive local members, e.g. 2379, 2389, 2399. @default 10 */
   portStep: integer({ min: 1, max: 10_000 }).default(10),
   /**
    * Path of the etcd binary.
@@ -261,8 +266,8 @@ export const definitionSchema = keys({
     "a name of at most 32 lowercase letters, digits and hyphens, starting with a letter and not ending with a hyphen",
   ),
   /**
-   * Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). A different target or name
-   * is a different cluster.
+   * Where the members run: `aws` (EC2), `ssh` (your own machines) or `local` (this machine). Changing `target` or
+   * `name` defines a new cluster.
    */
   target: oneOf(TARGETS),
   /**
@@ -290,8 +295,8 @@ export const definitionSchema = keys({
    */
   etcd: etcdKeys.prefault({}),
   /**
-   * `false` for plain HTTP, the names and lifetime of the certificates, or your own PEM files, which must already be on
-   * the machines.
+   * TLS settings: `false` for plain HTTP, the names and lifetime of generated certificates, or paths of your own PEM
+   * files, which must already be on the machines.
    * @default - mutual TLS with the certificates of `cdktf-etcd pki` in `pki/<name>`
    */
   tls: z
@@ -301,15 +306,16 @@ export const definitionSchema = keys({
     })
     .optional(),
   /**
-   * `true` creates the users `root` and `operator` and those that members need, and enables authentication. It needs
-   * the certificates of `cdktf-etcd pki`. `false` disables it. After a plain `cdktf deploy`, run `cdktf-etcd roll`.
+   * `true` enables etcd authentication, and creates the users `root`, `operator` and any that members need. This
+   * requires certificates from `cdktf-etcd pki`. `false` disables authentication. After a plain `cdktf deploy`, run
+   * `cdktf-etcd roll`.
    * @default - authentication stays as it is; a new cluster has none
    */
   auth: boolean().optional(),
   /**
-   * Verifies the cluster at the end of `cdktf deploy` and `up`, which fail if it is unhealthy or unreachable. The check
-   * needs the operator's key and a way to the members. Even with `false`, commands that start or change members of an
-   * existing cluster wait until it is healthy.
+   * Ends `cdktf deploy` and `up` with a health check, which fails if the cluster is unhealthy or unreachable. The check
+   * needs the `operator` client key and network access to the members. Even with `false`, commands that start or change
+   * an existing cluster's members wait until it is healthy.
    * @default true
    */
   postDeployCheck: boolean().default(true),
@@ -318,13 +324,13 @@ export const definitionSchema = keys({
    * @default - loopback, client ports from 2379, peer ports from 2380
    */
   local: localKeys.prefault({}),
-  /** Settings for the target `ssh`. @default - those of your SSH configuration */
+  /** Settings for deploying to your own machines with `target: ssh`. @default - those of your SSH configuration */
   ssh: sshKeys.optional(),
   /** Settings for AWS, needed for the target `aws`. */
   aws: awsSchema.optional(),
 });
 
-/** A definition that has passed the schema. Validation rules that involve several keys are checked separately. */
+/** A cluster definition as the zod schema returns it: each value is valid, but values may conflict with each other. */
 export type ParsedDefinition = z.output<typeof definitionSchema>;
 
 /** The content of `cluster.yaml`. */

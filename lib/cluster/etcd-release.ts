@@ -12,24 +12,23 @@ export interface Release {
 }
 
 /**
- * A known minor version of etcd. These are the keys of `lines` in etcd-releases.json. They are repeated here because
- * types of the npm package must not import JSON: that needs the compiler option `resolveJsonModule` in the user's
- * project.
+ * A minor version of etcd that this package knows. The versions are copied from `lines` in etcd-releases.json, because
+ * a type imported from JSON would force users to enable `resolveJsonModule`.
  */
 export type ReleaseLine = "3.5" | "3.6" | "3.7";
 
-/** Upgrade requirements of one minor version of etcd. */
+/** Requirements for upgrading from one minor version of etcd to the next. */
 export interface LineSupport {
-  /** Oldest release that can be upgraded to the next minor version. */
+  /** Oldest patch release that can be upgraded to the next minor version, e.g. `3.6.11` for an upgrade to 3.7. */
   readonly leaveFrom?: string;
-  /** URL of the etcd.io page on which this entry is based. Errors about unsupported upgrades link to it. */
+  /** URL of an etcd.io page, e.g. an upgrade guide. The error for a release that is too old to upgrade links to it. */
   readonly source: string;
 }
 
-/** Upgrade requirements by minor version. Checked on 2026-11-22. */
+/** For each minor version of etcd, the requirements for upgrading to the next one, as of 2026-11-22. */
 export const LINE_SUPPORT: Readonly<Record<ReleaseLine, LineSupport>> = table.lines;
 
-/** Known minor versions, oldest first. Newer ones are treated like the newest of these. */
+/** The minor versions of etcd that this package knows, such as `3.6`, oldest first. */
 export const RELEASE_LINES: ReleaseLine[] = (
   Object.keys(table.lines) as (keyof typeof table.lines)[]
 ).toReversed();
@@ -71,7 +70,8 @@ export function parseVersion(text: string): ReportedVersion | undefined {
 }
 
 /**
- * Parses a release (`3.6.14`) or a minor version (`3.6`), which counts as newer than all of its patch releases.
+ * Parses a release (`3.6.14`) or a minor version (`3.6`). A minor version gets the patch number `Infinity`, so that it
+ * sorts after all of its releases.
  *
  * @throws TypeError for anything else. Callers must validate the text before.
  */
@@ -96,7 +96,10 @@ export function compareReleases(a: string, b: string): number {
   return left.patch < right.patch ? -1 : 1;
 }
 
-/** Returns the minor version of a release, capped at the newest known one; undefined for a release before 3.5. */
+/**
+ * Returns the minor version of an etcd release, e.g. `3.6` for `3.6.14`. The result is capped at the newest minor
+ * version that cdktf-etcd knows, and is undefined for releases before 3.5.
+ */
 export function releaseLine(release: string): ReleaseLine | undefined {
   const exact = RELEASE_LINES.find((line) => line === minorVersion(release));
   if (exact !== undefined) return exact;
@@ -122,11 +125,11 @@ export function minorVersion(release: string): string {
 }
 
 /**
- * Checks whether a cluster with data of release `from` can run release `to` next: any patch release of the same minor
- * version, or the next minor version if `from` is recent enough.
+ * Returns an error if a cluster cannot switch directly from etcd release `from` to `to`. It can switch within a minor
+ * version, or from a recent enough patch release to the next minor version.
  *
  * @returns undefined when etcd supports the change
- * @throws TypeError when either is not a release
+ * @throws TypeError when an argument is neither a release nor a minor version
  * @see https://etcd.io/docs/v3.7/upgrades/upgrading-etcd/
  */
 export function releaseChangeProblem(from: string, to: string): Diagnostic | undefined {
@@ -163,10 +166,10 @@ export function canDowngrade(from: string, to: string): boolean {
 }
 
 /**
- * Returns the intermediate releases needed to upgrade from `from` to `to`, in order; empty for a direct upgrade. Each
- * is the newest known patch release of its minor version.
+ * Returns the etcd releases to install on the way from `from` to `to`, in order; empty for a direct upgrade. A step is
+ * the newest known patch of a minor version, or just the minor version (`3.8`) if no patch is known.
  *
- * @throws TypeError when either is not a release
+ * @throws TypeError when an argument is neither a release nor a minor version
  */
 export function releasesBetween(from: string, to: string): string[] {
   const current = parseReleaseOrLine(from);
@@ -252,8 +255,8 @@ export function pinningAdvice(
 }
 
 /**
- * Maximum database size (bytes in use) at which routine checks compare the members' data hashes. Hashing blocks a
- * member's writes: for 2 GB, it takes seconds, or over a minute if the database is not in the page cache. See
+ * Size limit for the database (bytes in use), above which routine checks skip comparing the members' data hashes. The
+ * limit exists because hashing blocks writes: 2 GB take seconds, or over a minute if not in the page cache. See
  * `hashByRev` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/mvcc/kvstore.go
  */
 export const MAX_HASHED_BYTES = 64 * 2 ** 20;

@@ -7,11 +7,11 @@ import type { Architecture } from "./etcd-release";
 export const DEFAULT_INSTANCE_TYPE = "m7g.large";
 
 /**
- * Infers the CPU architecture from the name of an instance type. The first letter after the generation number
- * identifies the processor: g is Graviton (arm64). The Graviton family a1 is older than this rule.
+ * Infers the CPU architecture from an EC2 instance type: arm64 for Graviton types like `m7g.large`, otherwise amd64.
  * https://docs.aws.amazon.com/ec2/latest/instancetypes/instance-type-names.html
  */
 export function defaultArchitecture(instanceType: string): Architecture {
+  // Graviton types have a "g" after the generation number, except for a1, which is older than this rule.
   return /^(a1\.|[a-z]+\d+g)/.test(instanceType) ? "arm64" : "amd64";
 }
 

@@ -78,12 +78,10 @@ export function isReservedByAws(subnet: Ipv4Range, address: number): boolean {
 /** Prefix length of the largest private network, 10.0.0.0/8. https://datatracker.ietf.org/doc/html/rfc1918#section-3 */
 export const LARGEST_PRIVATE_NETWORK = 8;
 
-/**
- * Whether a CIDR is wider than a /8, the largest private network; false for a CDKTF token. A test for only 0.0.0.0/0
- * would miss 0.0.0.0/1 and 128.0.0.0/1, which together cover all addresses.
- */
+/** Whether a CIDR is wider than a /8, the largest private network; false for a CDKTF token. */
 export function isWiderThanPrivate(cidr: string): boolean {
   const range = parseCidr(cidr);
+  // A test for only 0.0.0.0/0 would miss 0.0.0.0/1 and 128.0.0.0/1, which together cover all addresses.
   return range.ok && range.value.prefixLength < LARGEST_PRIVATE_NETWORK;
 }
 

@@ -19,8 +19,8 @@ const SMALLEST_SUBNET_PREFIX = 28;
 const DEFAULT_ZONES = ["a", "b", "c"];
 
 /**
- * Default availability zones for regions where new accounts lack zone a, b or c. Zones differ by account too, so they
- * are checked during the Terraform plan; see `lib/constructs/plan-checks/zone-checks.ts`.
+ * Letters of the default availability zones in regions where new AWS accounts lack zone a, b or c. Because an account
+ * may lack these zones too, the Terraform plan checks them: see `lib/constructs/plan-checks/zone-checks.ts`.
  * @see https://github.com/aws-cloudformation/cfn-lint/pull/1447 (`aws ec2 describe-availability-zones` in each region)
  * @see https://github.com/eksctl-io/eksctl/pull/3920 (cn-north-1)
  */
@@ -30,9 +30,12 @@ const OTHER_ZONES: Readonly<Record<string, readonly string[]>> = {
   "cn-north-1": ["a", "b", "d"],
 };
 
-/** Offset in a subnet at which members' default IP addresses start. `.10` is not reserved, and easy to recognize. */
+/** Offset of the first default member address in a subnet, as in `10.40.0.10`: easy to recognize, and not reserved. */
 const FIRST_HOST = 10;
-/** Offset at which members' default IP addresses start in a /27 or /28. A /28 has 11 usable addresses from `.4`. */
+/**
+ * Offset at which the members' default IP addresses start in a /27 or /28 subnet, e.g. 10.0.0.4 in 10.0.0.0/28. It is
+ * the lowest offset that AWS allows, because a /28 has only 11 usable addresses.
+ */
 const FIRST_HOST_OF_A_SMALL_SUBNET = 4;
 
 export interface NamedMember {
@@ -46,7 +49,7 @@ export function namedMembers({ members }: Pick<ParsedDefinition, "members">): Na
   return Array.from({ length: members }, (_, index) => ({ name: `etcd-${index}`, address: undefined }));
 }
 
-/** CIDR of a new VPC; undefined for an existing one. */
+/** Returns the CIDR of the VPC to create; undefined if the cluster uses an existing VPC. */
 export function newVpcCidr(aws: ParsedAws): string | undefined {
   return aws.network.vpcId === undefined ? (aws.network.cidr ?? DEFAULT_VPC_CIDR) : undefined;
 }
@@ -70,7 +73,8 @@ export function natSubnetCidr(vpcCidr: string): string {
 }
 
 /**
- * Returns the subnets that the definition lists. By default, a new VPC gets one in each of three availability zones.
+ * Returns the members' subnets from `aws.network.subnets`. If that is not set, returns three default subnets in
+ * different availability zones for a new VPC, and none for an existing VPC.
  */
 export function awsSubnets(aws: ParsedAws): AwsSubnet[] {
   const given = aws.network.subnets;
@@ -94,7 +98,10 @@ export interface PlacedMember extends NamedMember {
   readonly resolvedAddress: string;
 }
 
-/** Assigns a subnet and an address to each member. Members without an address use the subnets in turn. */
+/**
+ * Assigns a subnet and an IP address to each member on AWS. Members without a configured address are spread over the
+ * subnets round-robin.
+ */
 export function placedMembers(definition: ParsedDefinition, aws: ParsedAws): PlacedMember[] {
   const subnets = awsSubnets(aws);
   return namedMembers(definition).flatMap((member, index) => {
@@ -123,8 +130,9 @@ function isSmall({ prefixLength }: Ipv4Range): boolean {
 }
 
 /**
- * Returns the IP addresses to reserve for members in a subnet of a new VPC. `range` is a small CIDR with the first
- * default addresses, including room for future members. `others` lists the members' addresses outside that CIDR.
+ * Returns the IP addresses to reserve for etcd members in a subnet, so that AWS does not assign them to anything else.
+ * `range` is a small CIDR for current and future members, e.g. `10.40.0.8/29`. `others` lists member addresses outside
+ * that CIDR.
  */
 export function memberAddresses(
   { members }: AwsCluster,
@@ -162,7 +170,7 @@ export function localPorts(definition: ParsedDefinition, index: number): Listene
   };
 }
 
-/** A local member and the index that determines its ports. */
+/** The name and index (0, 1, …) of a member of a local cluster. The index determines the member's port numbers. */
 export type MemberIndex = Pick<Member, "name" | "index">;
 
 /**
@@ -195,8 +203,8 @@ export function evenCountWarning({ name, members: { length } }: Cluster): string
 }
 
 /**
- * Returns a warning if the failure of one availability zone would lose the quorum. Clusters that cannot tolerate the
- * failure of any member get no warning.
+ * Returns a warning if the failure of one availability zone would lose the quorum. Clusters of one or two members get
+ * no warning, because no choice of zones would help them.
  */
 export function zoneWarning({ members }: AwsCluster): string | undefined {
   const zones = members.map(({ subnet }) => subnet.availabilityZone);

@@ -3,17 +3,18 @@ import { TARGETS, type Cluster } from "./cluster";
 import { HOST_KEY, SSH_HOST, SSH_USER } from "./definition";
 import type { Immutable } from "./value-types";
 
-/**
- * The Terraform output `etcd_cluster`, from which commands read what was deployed. Incompatible changes need a new
- * `schemaVersion`.
- */
+/** Schema of the Terraform output `etcd_cluster`, from which commands read what was deployed. */
 const outputsSchema = z.object({
+  // Incompatible changes need a new version.
   schemaVersion: z.literal(2),
   name: z.string(),
   target: z.enum(TARGETS),
   /** The etcd release to install. Absent for a local cluster without `etcd.release`. */
   release: z.string().optional(),
-  /** True if `release` is the package's default. Members may then run any patch of its minor version. */
+  /**
+   * Whether the etcd release is cdktf-etcd's default rather than pinned by the user. If so, the `verify` command
+   * accepts any patch release of the same minor version.
+   */
   isDefaultRelease: z.boolean().optional(),
   members: z.array(
     z.object({
@@ -24,32 +25,31 @@ const outputsSchema = z.object({
       address: z.string(),
       sshHost: z.string().regex(SSH_HOST).optional(),
       hostKey: z.string().regex(HOST_KEY).optional(),
-      /** The member's AWS resources. Absent on other targets. */
+      /** The member's AWS resources, such as its EC2 instance ID. Absent for local and SSH clusters. */
       aws: z
         .object({
           instanceId: z.string(),
           networkInterfaceId: z.string(),
           dataVolumeId: z.string(),
           availabilityZone: z.string(),
-          /** Terraform address of the instance. */
+          /** Terraform resource address of the member's EC2 instance. */
           resource: z.string().optional(),
-          /**
-           * Settings that the instance runs with, keyed as in the definition. Not passed to the post-deploy health
-           * check.
-           */
+          // The next three fields are not passed to the post-deploy health check.
+          /** Current configuration of the member's EC2 instance, with keys such as `aws.instanceType`. */
           settings: z.record(z.string(), z.string()).optional(),
           /**
-           * Settings that the instance would get if it were replaced now. Not passed to the post-deploy health check.
+           * Configuration that the member's EC2 instance would get if it were replaced now, with keys such as
+           * `aws.instanceType`.
            */
           definedSettings: z.record(z.string(), z.string()).optional(),
-          /** When the root volume was created from the AMI. Not passed to the post-deploy health check. */
+          /** When the root volume of the member's EC2 instance was created from the AMI. */
           installedAt: z.string().optional(),
         })
         .optional(),
     }),
   ),
   learners: z.array(z.string()),
-  /** SSH login, only on the target ssh. */
+  /** SSH user and port for the members' machines. Present only for the target `ssh`. */
   ssh: z.object({ user: z.string().regex(SSH_USER).optional(), port: z.number().optional() }).optional(),
   /** Paths of the operator's client TLS files, absolute or relative to the project. Absent for plain HTTP. */
   tls: z.object({ caFile: z.string(), certFile: z.string(), keyFile: z.string() }).optional(),
@@ -59,7 +59,7 @@ const outputsSchema = z.object({
       region: z.string(),
       vpcId: z.string(),
       subnetIds: z.array(z.string()),
-      /** Route table IDs. In an existing VPC, only those in the definition. */
+      /** IDs of the subnets' route tables. For an existing VPC, this is the value of `aws.network.routeTableIds`. */
       routeTableIds: z.array(z.string()),
       securityGroupId: z.string(),
       bucket: z.string(),
@@ -113,7 +113,7 @@ export function outputsOf(cluster: Cluster, aws?: AwsOutputs): ClusterOutputs {
 const withoutMembers = ({ members: _, ...outputs }: AwsOutputs): NonNullable<ClusterOutputs["aws"]> =>
   outputs;
 
-/** Arguments of `ssh` that select a member's machine. */
+/** Returns the `ssh` arguments for connecting to a member's machine, e.g. `-p 2222 admin@10.0.0.11`. */
 export function sshDestination(
   { address, sshHost = address }: Pick<MemberOutput, "address" | "sshHost">,
   { user, port }: NonNullable<ClusterOutputs["ssh"]>,

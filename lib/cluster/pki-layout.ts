@@ -2,7 +2,7 @@
 import { UsageError } from "../common/errors";
 import type { Cluster } from "./cluster";
 
-/** Folder of all clusters' certificates. Git ignores its files. */
+/** Git-ignored folder in the project that holds the generated certificates and keys, in one subfolder per cluster. */
 export const PKI_ROOT = "pki";
 
 /** Folder of a member's certificates and keys on its machine, for the targets `aws` and `ssh`. */
@@ -17,7 +17,10 @@ export interface KeyPairFiles {
   readonly keyFile: string;
 }
 
-/** The certificates that each member has. `purpose` is the base name of the files, and `plane` is the signing CA. */
+/**
+ * The three certificates issued to each member. `purpose` names the files, e.g. `server.crt`, and `plane` says whether
+ * the client CA or the peer CA signs the certificate.
+ */
 export const MEMBER_CERTIFICATES = [
   { purpose: "server", plane: "client" },
   { purpose: "peer", plane: "peer" },
@@ -27,21 +30,21 @@ export type MemberPurpose = (typeof MEMBER_CERTIFICATES)[number]["purpose"];
 
 export interface PkiLayout {
   readonly folder: string;
-  /** File that names the target for which the certificates were issued: `aws` or `ssh`. */
+  /** Path of a file that contains `aws` or `ssh`: the kind of cluster for which the certificates were issued. */
   readonly targetFile: string;
   /** CA that signs server certificates and client certificates. */
   readonly clientCa: KeyPairFiles;
   /** CA that signs peer certificates. */
   readonly peerCa: KeyPairFiles;
-  /** Path of a PEM bundle with the client and peer CA certificates from before the latest step of a CA rotation. */
+  /** Path of the PEM file in which each step of a CA rotation saves the previously trusted CA certificates. */
   readonly previousCasFile: string;
   /** Path of a PEM bundle with the new client and peer CA certificates, during a CA rotation. */
   readonly newCasFile: string;
-  /** Returns the path at which a CA rotation keeps the new CA's private key until that CA starts signing (step 2). */
+  /** Returns the path at which a CA rotation keeps the new CA's private key until that CA starts signing. */
   readonly newCaKeyFile: (plane: "client" | "peer") => string;
-  /** Returns the path at which a CA rotation keeps the old CA's private key once the new CA signs (step 2). */
+  /** Returns the path at which a CA rotation keeps the old CA's private key after the new CA has taken over. */
   readonly oldCaKeyFile: (plane: "client" | "peer") => string;
-  /** Server certificate of a member. */
+  /** Returns the paths of a member's server certificate and key. */
   readonly server: (memberName: string) => KeyPairFiles;
   /** Returns the paths of a member's peer certificate and key, used for incoming and outgoing peer connections. */
   readonly peer: (memberName: string) => KeyPairFiles;
@@ -50,7 +53,7 @@ export interface PkiLayout {
    * certificate has no common name, so that requests through the gateway do not get an etcd user's permissions.
    */
   readonly gateway: (memberName: string) => KeyPairFiles;
-  /** Client certificate of an operator or application. */
+  /** Returns the paths of the client certificate and key of an operator or application. */
   readonly client: (clientName: string) => KeyPairFiles;
 }
 
@@ -58,9 +61,10 @@ type PkiOwner = Pick<Cluster, "name" | "target">;
 
 /**
  * Returns the paths of a cluster's certificates and keys in `pki/<name>`. A local cluster uses `pki/<name>.local`, so
- * that it never shares a CA with an AWS or SSH cluster, whose name cannot contain a dot.
+ * that it never shares a CA with an AWS or SSH cluster.
  */
 export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
+  // Cluster names cannot contain a dot, so `<name>.local` is never the name of a different cluster.
   const folder = target === "local" ? `${PKI_ROOT}/${name}.local` : `${PKI_ROOT}/${name}`;
   const pair = (path: string): KeyPairFiles => ({
     certFile: `${folder}/${path}.crt`,
@@ -116,8 +120,8 @@ export function checkClientNames(names: readonly string[]): void {
 }
 
 /**
- * Rejects names that the caller found in use by both a member and a client. etcd takes a certificate's common name as
- * the user name, so such a client would log in as the member's user, which can have the role root.
+ * Throws if a member and a client have the same name. etcd would treat their certificates as the same user, which could
+ * give the client the `root` role. The caller passes the names that clash.
  *
  * @throws {UsageError} if the list is not empty
  */

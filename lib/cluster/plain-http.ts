@@ -4,9 +4,8 @@ import type { EtcdSettings } from "./settings/table";
 import { TRAITS } from "./traits";
 
 /**
- * Returns default settings that protect a member without TLS from malicious web pages; empty with TLS. They disable the
- * HTTP gateway, which browsers can call, and restrict the accepted host names, which prevents DNS rebinding. gRPC is
- * not affected: browsers cannot use it, and etcd does not check host names there.
+ * Returns etcd settings that protect a member without TLS from malicious web pages; empty with TLS. They disable the
+ * HTTP gateway, and restrict the accepted host names to prevent DNS rebinding.
  *
  * @see `HostWhitelist` in https://github.com/etcd-io/etcd/blob/release-3.6/server/embed/config.go
  */
@@ -23,6 +22,7 @@ export function plainHttpSettings(
     name,
     ...(domain === undefined ? [] : [`${name}.${domain}`]),
   ];
+  // Browsers can call the gateway, but not gRPC. gRPC clients are not affected: etcd does not check host names there.
   return { enableGrpcGateway: false, hostWhitelist: [...new Set(names)] };
 }
 

@@ -163,18 +163,16 @@ export function resolveCloudInit(...parts: readonly CloudInit[]): CloudInit {
 }
 
 /**
- * AWS services for which Session Manager needs interface endpoints. `ec2messages` is not needed since version 3.3.40.0
- * of the agent, and not available in new regions.
+ * AWS services for which Session Manager needs VPC interface endpoints. `ec2messages` is left out, because SSM Agent
+ * 3.3.40.0 and later do not need it, and new regions do not offer it.
  * @see https://docs.aws.amazon.com/systems-manager/latest/userguide/systems-manager-setting-up-messageAPIs.html
  */
 const SESSION_MANAGER_SERVICES = ["ssm", "ssmmessages"] as const;
 
-/**
- * Returns the AWS services that get VPC interface endpoints. Session Manager gets endpoints even if the VPC has a NAT
- * gateway, because an outage of that single gateway's zone would otherwise cut off access to all members.
- */
+/** Returns the AWS services for which to create VPC interface endpoints, e.g. `ssm` for Session Manager. */
 function interfaceEndpoints(aws: ParsedAws): string[] {
   const { network } = aws;
+  // Session Manager gets endpoints even with a NAT gateway, so that access survives an outage of the gateway's zone.
   const isPrivate = network.vpcId === undefined && network.internet !== "public";
   const required = usesSessionManager(aws) && isPrivate ? SESSION_MANAGER_SERVICES : [];
   return [...new Set([...required, ...network.endpoints])];
@@ -189,7 +187,10 @@ function resolveState(clusterName: string, region: string, state: NonNullable<Pa
   };
 }
 
-/** Paths of certificates: managed by `cdktf-etcd pki`, or from the definition; undefined for plain HTTP. */
+/**
+ * Returns the cluster's TLS configuration; undefined for plain HTTP. Its paths point to the user's own certificates, or
+ * by default to the ones that `cdktf-etcd pki` creates.
+ */
 function resolveTls({ name, target, tls }: ParsedDefinition): Tls | undefined {
   if (tls === false) return undefined;
   const { extraNames, lifetime, client, peer, operator } = tls ?? {};

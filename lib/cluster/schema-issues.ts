@@ -55,13 +55,11 @@ function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: P
   return at(message);
 }
 
-/**
- * Returns the more specific issues inside a zod issue about a record key or a union, if any. For a union, these are the
- * issues of the alternative that matches the value's type but rejects its content.
- */
+/** Returns the detailed errors nested in a zod `invalid_key` or `invalid_union` error; undefined if none apply. */
 function causesOf(zodIssue: ZodIssue): readonly ZodIssue[] | undefined {
   if (zodIssue.code === "invalid_key") return zodIssue.issues;
   if (zodIssue.code !== "invalid_union") return undefined;
+  // The relevant alternative of the union is the one that matches the value's type but rejects its content.
   return zodIssue.errors.find((errors) =>
     errors.every(({ path, code }) => path.length > 0 || code === "unrecognized_keys"),
   );
@@ -102,7 +100,10 @@ export interface JsonSchema {
   readonly anyOf?: readonly JsonSchema[];
 }
 
-/** Maximum number of valid keys that an "unknown key" error lists. With more, it refers to an example file. */
+/**
+ * Maximum number of valid keys to list in an "unknown key" error. A longer list is replaced by a pointer to
+ * examples/cluster-full.yaml.
+ */
 const MAX_LISTED = 12;
 
 /** Maps the path of each section of a definition, e.g. `etcd.settings`, to the keys allowed in that section. */

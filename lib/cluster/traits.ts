@@ -6,7 +6,7 @@ export interface Traits {
   readonly location: string;
   /** Whether the members are processes on this machine, with loopback addresses and a local etcd binary. */
   readonly isOnThisMachine: boolean;
-  /** Whether the definition decides the CPU architecture. If not, it is known only when the machines are checked. */
+  /** Whether the members' CPU architecture is known from the cluster definition, e.g. from its EC2 instance type. */
   readonly definesArchitecture: boolean;
   /**
    * Whether the members are in a private network to which this machine may have no route. If so, a cluster that cannot
@@ -23,18 +23,21 @@ export interface Traits {
   readonly stepTimeoutMs: number;
   /** Default `--timeout` for `restore`, before extra time is added for the database's size. */
   readonly restoreTimeoutMs: number;
-  /** Whether commands ask for confirmation before changing the cluster, and need `--allow-downtime` for an outage. */
+  /**
+   * Whether commands like `up` and `roll` ask for confirmation, and refuse a change that interrupts service unless
+   * `--allow-downtime` is passed.
+   */
   readonly asks: boolean;
   /** Whether starting a stopped member, or the members of a new cluster, is harmless and needs no confirmation. */
   readonly startsWithoutAsking: boolean;
-  /**
-   * Whether `cdktf deploy` leaves some changes pending, such as replacing instances. `cdktf-etcd roll` without member
-   * names then applies them.
-   */
+  /** Whether `cdktf-etcd roll` must follow `cdktf deploy` to apply some changes, such as replacing EC2 instances. */
   readonly rollFinishesDeploy: boolean;
   /** Whether backups are stored separately on each member's machine. `--machine` then selects whose backups to use. */
   readonly hasBackupsPerMachine: boolean;
-  /** Whether a deploy works without the TLS private keys, e.g. in CI, because the members' keys are already in S3. */
+  /**
+   * Whether a deploy can run on a machine that lacks the TLS private keys, e.g. in CI. True on AWS, where an earlier
+   * deploy has stored the members' keys in S3.
+   */
   readonly deploysWithoutKeys: boolean;
   /** Whether a project must install CDKTF to deploy. */
   readonly needsCdktf: boolean;

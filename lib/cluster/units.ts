@@ -47,7 +47,7 @@ export function parseSize(input: string | number): Parsed<number> {
   return isCount(bytes) ? { ok: true, value: bytes } : mustBe("a whole number of bytes", input);
 }
 
-/** Formats a number of bytes with the largest unit in which it is a multiple of 0.5, e.g. `2GiB` or `1.5GiB`. */
+/** Formats a number of bytes in binary units, without rounding: `2GiB`, `1.5GiB`, `1280MiB`. */
 export function formatSize(bytes: number): string {
   const units: readonly SizeUnit[] = ["TiB", "GiB", "MiB", "KiB"];
   const unit =
@@ -68,8 +68,8 @@ const DURATION_PART = /(\d+(?:\.\d+)?)(ms|s|m|h)/g;
 const DURATION = new RegExp(`^(?:${DURATION_PART.source})+$`);
 
 /**
- * Parses a duration in the syntax of Go (https://pkg.go.dev/time#ParseDuration), e.g. `100ms` or `1h30m`, or a number
- * of milliseconds.
+ * Parses a duration like `100ms` or `1h30m`, or a number of milliseconds. The syntax is that of Go
+ * (https://pkg.go.dev/time#ParseDuration), limited to the units ms, s, m and h.
  *
  * @returns milliseconds
  */
@@ -96,8 +96,9 @@ const MS_PER_DAY = 24 * MS_PER_UNIT.h;
 
 export const DAYS_FORM = 'a duration like "30d" or "12h"';
 
-/** Parses whole days (`30d`) or a Go duration into milliseconds. etcd's own settings do not accept days. */
+/** Parses a duration like `30d` or `12h` into milliseconds. */
 export function parseDays(input: string | number): Parsed<number> {
+  // Days are not part of `parseDuration`, because etcd's own settings do not accept them.
   const days = /^(\d{1,5})d$/.exec(String(input))?.[1];
   if (days !== undefined) return { ok: true, value: Number(days) * MS_PER_DAY };
   const parsed = parseDuration(input);

@@ -35,7 +35,7 @@ export function refusal(message: string, remedy?: string): z.core.$ZodCustomPara
   return { error: ({ input }) => `${message}, got ${quote(input)}`, params: { remedy }, abort: true };
 }
 
-/** Adapts a parser for zod's `transform`. */
+/** Turns `parse` into a callback for zod's `transform`, which reports parse failures as validation errors. */
 function parsedBy<I, V>(parse: (input: I) => Parsed<V>) {
   return (input: I, context: z.RefinementCtx): V => {
     const parsed = parse(input);
@@ -90,7 +90,10 @@ export function textAcceptedBy(parse: (text: string) => Parsed<unknown>, allowed
   return z.string(`must be ${allowed}`).superRefine((value, context) => void parsedBy(parse)(value, context));
 }
 
-/** Returns a schema for a non-empty list of unique items. `item` must reject commas, etcd's list separator. */
+/**
+ * Returns a schema for a non-empty list of unique strings. The `item` schema must reject commas, because the list is
+ * passed to etcd comma-separated.
+ */
 export function listOf<V extends string>(item: z.ZodType<V, V>): z.ZodType<readonly V[], readonly V[]> {
   return z
     .array(item)
@@ -132,7 +135,7 @@ export const domainName = text(
   "use lowercase letters, at least two labels and no trailing dot",
 );
 
-/** Matches a lowercase DNS name. The last label starts with a letter, so that `10.1.0.300` is not a name. */
+/** Matches a lowercase DNS name. Its last label must start with a letter, to reject invalid IPs like `10.1.0.300`. */
 const DNS_NAME =
   /^(?=.{1,253}$)(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
@@ -152,10 +155,7 @@ export function absolutePath(example: string) {
   return text(/^\/[^\u0000-\u001f\u007f]*$/, "an absolute path", `use e.g. ${example}`);
 }
 
-/**
- * Schema for a download URL without credentials or a query. Credentials would be visible in the EC2 user data, and
- * paths cannot be appended to a query.
- */
+/** Schema for the base URL of downloads: http or https, without credentials, a query or a fragment. */
 export const baseUrl = textAcceptedBy((text) => {
   const refused = (message: string, remedy?: string): Parsed<string> =>
     refuse(message, text.replace(/\/\/.*@/, "//***@"), remedy);
@@ -163,22 +163,21 @@ export const baseUrl = textAcceptedBy((text) => {
     return refused("must be an http or https URL");
   }
   const url = new URL(text);
+  // Credentials would be visible in the EC2 user data.
   if (url.username !== "" || url.password !== "") {
     return refused(
       "must not contain a user name or password",
       "they would be visible in Terraform's plan; use a mirror without authentication",
     );
   }
+  // Paths cannot be appended to a query.
   if (url.search !== "" || url.hash !== "") {
     return refused("must not have a query or fragment", "remove the part after the path");
   }
   return { ok: true, value: text };
 }, "an http or https URL").meta({ format: "uri", pattern: "^https?://" });
 
-/**
- * Returns a function that creates schemas for a number with a unit (a size or duration) within a given range. `pattern`
- * only goes into the JSON Schema for editors. Validation uses `parse`, which has better error messages.
- */
+/** Returns a schema factory for values with a unit, like `8GiB` or `5m`. The factory takes a minimum and a maximum. */
 function quantity(
   form: string,
   pattern: RegExp,
@@ -193,6 +192,7 @@ function quantity(
       if (max !== undefined && parsed.value > max) return mustBe(`at most ${format(max)}`, input);
       return parsed;
     };
+    // `pattern` only goes into the JSON Schema for editors. Validation uses `parse`, which has better error messages.
     const withUnit = z.string().meta({ pattern: pattern.source });
     const plain = z.number().meta({ type: "integer", minimum: min, maximum: max });
     return z.union([withUnit, plain], `must be ${form}`).transform(parsedBy(parseInRange));

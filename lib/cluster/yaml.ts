@@ -19,7 +19,7 @@ import { formatPath, type Path, type PlacedIssue } from "./schema-issues";
  */
 const MAX_CHARACTERS = 256 * 1024;
 
-/** Maximum nesting depth, far above the depth of a valid definition. */
+/** Maximum nesting depth of a definition's YAML, far more than a valid definition needs. */
 const MAX_DEPTH = 50;
 
 /** Length at which the YAML parser's error messages are cut, because they can quote long parts of the file. */
@@ -31,7 +31,7 @@ const MINIMAL_DEFINITION = "a minimal definition is: { name: my-cluster, target:
 /** The parsed YAML of a definition, with a method that locates validation errors in the file. */
 export interface YamlSource {
   readonly value: unknown;
-  /** Adds the file, line and column to an issue. */
+  /** Returns the validation error with its position in the YAML file added: file name, line and column. */
   place(issue: PlacedIssue): ValidationIssue;
 }
 
@@ -55,6 +55,7 @@ export function readYaml(text: string, file: string): YamlSource {
     throw errorAt(0, message, WRONG_FILE);
   }
   for (const { index } of text.matchAll(/\n/g)) lines.addNewLine(index + 1);
+  // On a stack overflow, V8 can abort the process instead of throwing ("RegExpCompiler Allocation failed").
   const tooDeep = offsetOfDeepNesting(text);
   if (tooDeep !== undefined) throw errorAt(tooDeep, "nested too deeply", WRONG_FILE);
 
@@ -97,8 +98,8 @@ function printable(message: string, text: string): string {
 }
 
 /**
- * Returns the character offset in the YAML text of the value at `path`, or of its key if `atKey` is set. If the path
- * does not exist, returns the offset of its nearest existing parent.
+ * Returns the character offset at which the value at `path` starts in the YAML text (with `atKey`, its key). If the
+ * path does not exist, its nearest existing parent is used.
  */
 function offsetOf(document: Document, path: Path, atKey: boolean): number {
   const keyOffset = offsetOfKey(document, path);
@@ -125,9 +126,8 @@ function offsetOfKey(document: Document, path: Path): number | undefined {
 }
 
 /**
- * Returns the offset at which YAML text is nested deeper than `MAX_DEPTH`, if any. Call it before parsing, because the
- * recursive parser could exhaust the stack. V8 can then abort the process instead of throwing ("RegExpCompiler
- * Allocation failed").
+ * Returns the character offset at which YAML text is first nested deeper than `MAX_DEPTH`, if any. Call it before
+ * parsing, because such text could overflow the parser's stack.
  */
 function offsetOfDeepNesting(text: string): number | undefined {
   const parser = new Parser();
@@ -138,14 +138,12 @@ function offsetOfDeepNesting(text: string): number | undefined {
   return undefined;
 }
 
-/**
- * Returns the offset of the YAML alias (`*name`) that an error message is about, or 0. The parser's error for an
- * unknown alias has no position, but ends with the alias's name.
- */
+/** Returns the character offset of the YAML alias (`*name`) that a parser error mentions; 0 if it mentions none. */
 function offsetOfAlias(document: Document, message: string): number {
   let offset: number | undefined;
   visit(document, {
     Alias(_, { source, range }) {
+      // The parser's error for an unknown alias has no position, but ends with the alias's name.
       if (message.endsWith(`: ${source}`)) offset ??= range?.[0];
     },
   });

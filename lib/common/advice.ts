@@ -11,15 +11,15 @@ export const DEFAULT_DEFINITION_FILE = "cluster.yaml";
 const CLUSTER_OPTIONS = ["cluster", "stack"] as const;
 const LOGIN_OPTIONS = ["client", "cacert", "cert", "key", "user"] as const;
 const ALL_OPTIONS = ["endpoints", ...CLUSTER_OPTIONS, "outputsFile", "via", ...LOGIN_OPTIONS] as const;
-/** Subcommands that accept connection options, such as `--endpoints`. Of these, only `etcdctl` accepts `--client`. */
+/** Subcommands that connect as etcd clients. When a message suggests one, it includes options like `--endpoints`. */
 const CLIENT_COMMANDS = ["etcdctl", "defrag", "grant", "status", "verify"];
 
 /** The CLI options that select a cluster and say how to connect to it, e.g. `--cluster`, `--endpoints` and `--cert`. */
 export type ClusterSelector = { readonly [Name in (typeof ALL_OPTIONS)[number]]?: string | undefined };
 
 /**
- * Overrides that remove the user's credential options from a command suggested in a message. That command then connects
- * with the default `operator` certificate.
+ * Option overrides that make a command suggested in a message use the project's default client certificate
+ * (`operator`). They omit the user's `--client`, `--cert`, `--key` and `--user`.
  */
 export const AS_OPERATOR: ClusterSelector = {
   client: undefined,
@@ -38,25 +38,25 @@ export interface RunContext extends ClusterSelector {
    */
   readonly lacksDefinition?: boolean;
   /**
-   * Whether commands suggested in messages include `--cluster` even for the default `cluster.yaml`. They may be run in
-   * a shell whose environment variables select a different cluster.
+   * Whether commands suggested in messages spell out the default `--cluster cluster.yaml`, so that environment
+   * variables cannot redirect them to a different cluster.
    */
   readonly isExplicit?: boolean;
-  /** Advice on how to continue, printed as the last line after Ctrl-C. */
+  /** Advice on how to resume the running command, printed as the last line if the user presses Ctrl-C. */
   afterInterruption?: string | undefined;
 }
 
 /**
- * Overrides that make a suggested command line independent of the current credentials and of how the CLI was started.
- * Used for commands stored in Terraform's state, which must be the same for `up` and `cdktf`, in every shell.
+ * Option overrides for generating a `cdktf-etcd` command line without the current user's credentials or CLI path. Used
+ * for command lines stored in Terraform's state, which must not vary by shell, or between `up` and `cdktf deploy`.
  */
 export const IN_ANY_SHELL: RunContext = { ...AS_OPERATOR, program: undefined, isExplicit: true };
 
 const runContexts = new AsyncLocalStorage<RunContext>();
 
 /**
- * Calls `run` in an async context in which commands suggested in messages include `options`, such as `--cluster`. Wraps
- * each CLI command and public operation.
+ * Calls `run` with the user's CLI options (e.g. `--cluster`) stored in an AsyncLocalStorage, so that error messages can
+ * suggest commands with the same options.
  */
 export function withSelector<T>(options: RunContext, run: (context: RunContext) => T): T {
   const context = { ...options };
@@ -64,29 +64,29 @@ export function withSelector<T>(options: RunContext, run: (context: RunContext) 
 }
 
 /**
- * Calls `run` so that commands suggested in its messages include `options`, such as `--endpoints`. This is a fallback
- * for direct library calls: inside a CLI command or public operation, that command's options are kept.
+ * Calls `run` with fallback CLI options (e.g. `--endpoints`) for the commands that its error messages suggest. If an
+ * outer call has already set options, the fallback is ignored.
  */
 export const withDefaultSelector = <T>(options: ClusterSelector, run: () => T): T =>
   runContexts.run(runContexts.getStore() ?? options, run);
 
 /**
- * Whether messages may suggest commands that need the cluster's definition, such as `up` and `logs`. False if the
- * cluster was selected by `--endpoints` or no command is running, because they could then act on the wrong cluster.
+ * Whether messages may suggest commands that read the cluster's definition file, such as `up` and `logs`. False if, for
+ * example, the user passed `--endpoints`, because the file might then describe a different cluster.
  */
 export function hasDefinition(): boolean {
   const selector = runContexts.getStore();
   return selector !== undefined && selector.endpoints === undefined;
 }
 
-/** Merges `found` into the running command's context, e.g. the endpoints it uses or advice to print on Ctrl-C. */
+/** Saves details about the running command for later messages, e.g. its endpoints or the advice to print on Ctrl-C. */
 export function addToRunContext(found: RunContext): void {
   Object.assign(runContexts.getStore() ?? {}, found);
 }
 
 /**
- * Returns a command line to suggest in a message, with the options that select the running command's cluster. Do not
- * call it while a module loads, because those options are not known yet.
+ * Returns a command line to suggest in a message, e.g. `cdktf-etcd up --cluster prod.yaml`. It copies options like
+ * `--cluster` from the running command, so do not call it at import time.
  *
  * @param words the subcommand and its arguments, quoted for a shell. Pass all options of `up` here instead of
  * appending them to the result, because `up` can become two commands (`cdktf deploy` and `roll`).
@@ -110,7 +110,7 @@ export function commandFor(words: string, instead: RunContext = {}): string {
   return [program, name, ...(name === "etcdctl" ? [...options, ...rest] : [...rest, ...options])].join(" ");
 }
 
-/** Returns the command of {@link commandFor} in backquotes, for use in a sentence. */
+/** Returns a command line to suggest in a message, like {@link commandFor}, but wrapped in backticks. */
 export function quotedCommand(words: string, instead: ClusterSelector = {}): string {
   const { stack } = { ...runContexts.getStore(), ...instead };
   const condition = stack !== undefined && words.startsWith("down") ? " without the EtcdCluster" : "";
@@ -148,8 +148,10 @@ function clusterOption(isClient: boolean, selector: RunContext): string | undefi
 }
 
 /**
- * Returns advice for a change that needs a restore: take a backup, make the `edit` to the definition, then restore. The
- * backup comes first, because `backup take` may be unable to connect with the edited definition.
+ * Returns instructions for a definition change that cannot be applied in place: take a backup, edit, then restore.
+ *
+ * @param edit the text of the editing step, e.g. "remove tls: false"
  */
 export const changeByRestoreAdvice = (edit: string): string =>
+  // The backup comes first, because `backup take` may be unable to connect with the edited definition.
   `stop the clients, run ${quotedCommand("backup take")}, ${edit}, and run ${quotedCommand("restore --from NAME")} with the name of that backup`;

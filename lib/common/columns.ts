@@ -50,7 +50,7 @@ function truncate(text: string, room: number): string {
   return `${kept}…`;
 }
 
-/** Width on a terminal, where East Asian characters take two columns. */
+/** Returns how many terminal columns `text` occupies. Wide East Asian characters count as two. */
 function widthOf(text: string): number {
   return PRINTABLE_ASCII.test(text)
     ? text.length

@@ -32,11 +32,11 @@ export interface Diagnostic {
 export interface ValidationIssue {
   /** Path of the key, e.g. `etcd.settings.heartbeatInterval`; empty for the whole file. */
   readonly path: string;
-  /** The problem, the value and what is allowed, without a final period. */
+  /** The error text, without a final period, e.g. `must be true or false, got 3`. */
   readonly message: string;
   /** How to fix it. */
   readonly remedy?: string | undefined;
-  /** File of the definition; undefined for props of a construct. */
+  /** Path of the definition file; undefined if the definition did not come from a file, e.g. for construct props. */
   readonly file?: string | undefined;
   /** Line in the file, starting at 1. */
   readonly line?: number | undefined;
@@ -62,7 +62,7 @@ export class UsageError extends CdktfEtcdError {
 }
 
 /**
- * Parses several options, and reports all errors at once.
+ * Calls one parser per CLI option and returns the values by name. If several fail, their errors are thrown as one.
  *
  * @throws {UsageError} with the messages of all invalid options
  */
@@ -102,8 +102,8 @@ export function tryOrUndefined<T>(read: () => T): T | undefined {
 }
 
 /**
- * Formats the errors of a definition, with their remedies. Each starts with `file:line:column`, so that editors and CI
- * systems can link to it.
+ * Formats a cluster definition's validation errors, with advice on how to fix them. Errors from a file start with
+ * `file:line:column`, so that editors and CI systems can link to them.
  */
 export function formatIssues(issues: readonly ValidationIssue[]): string {
   return issues.map(formatIssue).join("\n");

@@ -8,8 +8,8 @@ const MAX_SILENCE_MS = 11_000;
 
 export interface StepProgress extends Progress {
   /**
-   * Reports the step that is starting, such as `checking the backup`, for the periodic `still <step>` progress lines.
-   * Calling it without a step pauses those lines.
+   * Sets the current step's name, which progress lines like `still checking the backup (11 s)` show. Call it without a
+   * name to pause these lines.
    */
   readonly onStep?: ((step?: string) => void) | undefined;
 }
@@ -20,7 +20,7 @@ interface Asking {
   readonly ask?: (question: string, expected?: string) => Promise<void>;
 }
 
-/** Runs `work`, and prints `still <current step>` whenever it has been silent for 11 s, except during a prompt. */
+/** Runs `work`, and prints a progress line like `still checking the backup` when a step has been silent for 11 s. */
 export async function withHeartbeat<Io extends StepOutput & Asking, T>(
   io: Io,
   work: (io: Io & StepOutput) => Promise<T>,

@@ -2,7 +2,7 @@
 import { getSystemErrorMap, stripVTControlCharacters } from "node:util";
 import { CdktfEtcdError, ExternalError } from "./errors";
 
-/** Advice for when a member's disk is full. The user must delete the files: cdktf-etcd never does so to free space. */
+/** Advice to delete old files by hand when a member's disk is full, because cdktf-etcd does not free space itself. */
 export const DELETE_OLD_DATA =
   "delete old data directories (next to the member's present one) or backups (before-*) that you no longer need";
 
@@ -29,7 +29,7 @@ export function counted(count: number, noun: string): string {
 const byteUnits = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
 
 /**
- * Formats a size as etcdctl does, in SI units with one decimal below ten: `2.1 GB`, `25 kB`. Follows `Bytes` in
+ * Formats a size in SI units as etcdctl does, e.g. `2.1 GB` or `25 kB`. It follows the function `Bytes` in
  * https://github.com/dustin/go-humanize
  */
 export function humanizeBytes(bytes: number): string {
@@ -45,7 +45,7 @@ export function humanizeBytes(bytes: number): string {
   return `${rounded} ${byteUnits[exponent]}`;
 }
 
-/** Rounds like Go's `%.0f`. JavaScript's toFixed(0) rounds 0.5 up. */
+/** Rounds to the nearest integer, with ties to even (2.5 becomes 2), like Go's `%.0f` and unlike `toFixed(0)`. */
 function roundHalfToEven(value: number): number {
   const floor = Math.floor(value);
   const isHalf = value - floor === 0.5;
@@ -104,11 +104,9 @@ export function quote(value: unknown): string {
  */
 const UNSAFE_TEXT = /(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]|(?<=^[^\S\n]*):(?=:.*::)|#(?=#\w*\[)/gmu;
 
-/**
- * Makes untrusted text safe for terminals and CI logs by escaping unsafe characters as `\uXXXX`. JSON text still parses
- * to the same value.
- */
+/** Makes untrusted text safe for terminals and CI logs by escaping unsafe characters as `\uXXXX`. */
 export function escapeText(text: string): string {
+  // This is JSON's escape syntax, so that JSON text still parses to the same value.
   return text.replace(
     UNSAFE_TEXT,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,

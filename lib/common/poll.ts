@@ -8,7 +8,7 @@ interface PollOptions {
 }
 
 /**
- * Checks a condition until it holds. It is checked at least once, and once more at the deadline.
+ * Polls `condition` until it is true or `timeoutMs` has passed. It is checked at least once.
  *
  * @returns false if it timed out
  * @throws the abort reason, if `signal` aborts

@@ -3,7 +3,7 @@ import { join, relative, sep } from "node:path";
 import { ExternalError } from "./errors";
 import { replaceFile } from "./replace-file";
 
-/** The folder in a project with the data of local clusters, backups and downloads. */
+/** Name of the project subfolder that holds downloads, backups and the data of local clusters. */
 export const STATE_FOLDER = ".cdktf-etcd";
 
 const OWNER_ONLY = 0o700;
@@ -11,8 +11,8 @@ const WRITABLE_BY_OTHERS = 0o022;
 const STICKY = 0o1000;
 
 /**
- * Creates a folder that only its owner can access, even with umask 002, for binaries and files that this package
- * trusts. An existing folder is checked with {@link protectFolder}.
+ * Creates a folder with mode 0700, even with umask 002, so that other users cannot tamper with binaries or files in it.
+ * If the folder already exists, {@link protectFolder} checks its owner and permissions.
  */
 export function makePrivateFolder(path: string): void {
   mkdirSync(path, { recursive: true, mode: OWNER_ONLY });
@@ -27,9 +27,10 @@ export function ignoreInGit(folder: string): void {
 }
 
 /**
- * Restricts the user's existing folder to mode 0700 if others can write to it. Sticky folders like /tmp are skipped.
+ * Sets a folder that the current user owns to mode 0700 if others can write to it. Missing folders, and shared folders
+ * with the sticky bit like /tmp, are skipped.
  *
- * @throws {ExternalError} if it belongs to a different user, unless either user is root
+ * @throws {ExternalError} if a different non-root user owns the folder, unless this process runs as root
  */
 export function protectFolder(path: string): void {
   const found = statSync(path, { throwIfNoEntry: false });

@@ -3,8 +3,8 @@ import { spawnSync } from "node:child_process";
 import { tryOrUndefined } from "./errors";
 
 /**
- * Returns the start time of a process; undefined if it is not running or is a zombie. The system reuses PIDs, so only
- * the PID and the start time together identify a process.
+ * Returns a process's start time as an opaque string, to tell it apart from a later process that reuses its PID.
+ * Undefined if the process is not running or is a zombie.
  */
 export function startTimeOf(pid: number): string | undefined {
   return process.platform === "linux" ? startTimeFromProc(pid) : startTimeFromPs(pid);

@@ -34,7 +34,7 @@ export function proxyFor(url: string | URL): Proxy | undefined {
   return isExempt ? undefined : parseProxy(name, value);
 }
 
-/** Returns the name and value of an environment variable, in lower or upper case; undefined if unset or empty. */
+/** Looks up an environment variable as `name`, then in upper case. Returns the first non-empty `[name, value]`. */
 function variable(name: string): readonly [string, string] | undefined {
   for (const spelling of [name, name.toUpperCase()]) {
     const value = process.env[spelling]?.trim() ?? "";

@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from "node:fs";
 
-/** Reads a small part of a file. Returns fewer bytes at the end of the file. */
+/** Reads up to `bytes` bytes of a file, from the offset `start`. */
 export function readPart(file: string, start: number, bytes: number): Buffer {
   const descriptor = openSync(file, "r");
   try {

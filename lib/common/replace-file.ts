@@ -6,7 +6,7 @@ import { basename, dirname, join } from "node:path";
 /**
  * Replaces a file atomically, so that it is never incomplete, even after a crash.
  *
- * @param mode permissions, which ignore the umask. @default - 0666 with the umask applied
+ * @param mode the file's exact permissions, regardless of the umask. @default - 0666 with the umask applied
  */
 export function replaceFile(path: string, content: string | Buffer, mode?: number): void {
   const staged = join(dirname(path), `.${basename(path)}.${randomBytes(6).toString("hex")}.part`);

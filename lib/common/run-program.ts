@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { delimiter, resolve } from "node:path";
 import { ExternalError } from "./errors";
 
-/** Returns all files with this name in PATH, in order. If `program` is a path, returns that file. */
+/** Returns all files with this name in PATH, like `which -a`. If `program` is a path, returns it if it exists. */
 export function findOnPath(program: string): string[] {
   const folders = (process.env["PATH"] ?? "").split(delimiter).filter((folder) => folder !== "");
   const files = program.includes("/") ? [program] : folders.map((folder) => resolve(folder, program));

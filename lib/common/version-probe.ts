@@ -5,8 +5,8 @@ import { TLSSocket, type ConnectionOptions, type SecureContext } from "node:tls"
 const MAX_REPLY_BYTES = 4096;
 
 /**
- * Matches Node's error codes for the TLS alerts with which a server rejects a client certificate (RFC 8446, 6.2). etcd
- * 3.4 always sends alert 42, `bad_certificate`.
+ * Matches Node's error codes for the TLS alerts with which a server rejects a client certificate (RFC 8446, 6.2). This
+ * includes the generic `bad_certificate` (42), which etcd 3.4 sends for every rejection.
  */
 const ABOUT_CERTIFICATE =
   /^ERR_SSL_[\w/]+_ALERT_(?:BAD_CERTIFICATE|UNSUPPORTED_CERTIFICATE|CERTIFICATE_(?:REVOKED|EXPIRED|UNKNOWN|REQUIRED)|UNKNOWN_CA|ACCESS_DENIED)$/;
@@ -14,15 +14,14 @@ const ABOUT_CERTIFICATE =
 /**
  * Watches a TLS handshake. The returned function takes the code of a socket error, and reports whether the server
  * rejected the client certificate or requires one.
- *
- * In TLS 1.2, the server's alert can be vague or get lost. So every handshake failure after the server has sent its own
- * certificate counts as a rejection: no other cause is left at that point.
  */
 export function watchForRejection(socket: TLSSocket): (code: string | undefined) => boolean {
   let isServerDone = false;
   // Only TLS 1.2 has this line.
   socket.on("keylog", (line: Buffer) => (isServerDone ||= line.toString().startsWith("CLIENT_RANDOM ")));
   socket.on("secureConnect", () => (isServerDone = false));
+  // In TLS 1.2, the server's alert can be vague or get lost. So every handshake failure after the server has sent its
+  // own certificate counts as a rejection: no other cause is left at that point.
   return (code = "") => isServerDone || ABOUT_CERTIFICATE.test(code);
 }
 

@@ -9,9 +9,9 @@ import { etcdctlVariables } from "./etcdctl-environment";
 export interface ClientConfiguration {
   /** Name of the deployed cluster. @default - unknown, because the user passed `--endpoints` */
   readonly clusterName?: string | undefined;
-  /** Client URLs of all members. */
+  /** Client URLs of the members, e.g. `https://10.0.0.10:2379`. */
   readonly endpoints: readonly string[];
-  /** Absolute paths of PEM files. @default - plain HTTP */
+  /** Absolute paths of the client's TLS files (CA, certificate and key), in PEM format. @default - plain HTTP */
   readonly tls?: {
     readonly caFile: string;
     /** Path of the client certificate. @default - no client certificate */
@@ -19,8 +19,8 @@ export interface ClientConfiguration {
     readonly keyFile?: string | undefined;
   };
   /**
-   * Name of a user who logs in with a password. The password is not included.
-   * @default - the client certificate's common name is the user
+   * Name of the etcd user who logs in with a password. The password is not included.
+   * @default - the common name of the client certificate, if there is one
    */
   readonly user?: string;
 }

@@ -15,8 +15,8 @@ import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 
 /**
- * Returns the endpoints and TLS files of the deployed cluster, based on its Terraform outputs. The result includes the
- * expected state that `verify` checks: members, etcd release and, if a matching definition is available, `auth`.
+ * Returns the endpoints and TLS files of the deployed cluster, based on its Terraform outputs. Also returns what
+ * `cdktf-etcd verify` should find there, such as the members and the etcd version.
  */
 export async function fromDeploy(options: EndpointOptions): Promise<Omit<ResolvedEndpoints, "user">> {
   const outputs = await deployedOutputs(options);

@@ -14,19 +14,19 @@ import type { EndpointOptions } from "./endpoint-options";
 import { resolveEndpoints } from "./endpoints";
 import { etcdctlVariables } from "./etcdctl-environment";
 
-/** Options of all commands that connect to a cluster. */
+/** Options of commands that connect to a cluster: endpoints, credentials and request timeout. */
 export interface ConnectionOptions extends EndpointOptions {
   readonly callTimeout?: string | undefined;
   /**
-   * Whether the connection is for the check at the end of a deploy. If so, all ETCDCTL_* variables except the password
-   * are ignored, because they may be for a different cluster.
+   * Whether the connection is to a cluster that was just deployed, e.g. for the final health check. If so, ETCDCTL_*
+   * variables other than the password are ignored, because they may be for a different cluster.
    */
   readonly afterDeploy?: boolean | undefined;
 }
 
 /**
- * Resolves the cluster's endpoints and credentials, and calls `use` with them. With `--via`, or if no member is
- * directly reachable, keeps SSH or Session Manager tunnels open until `use` has settled.
+ * Resolves the cluster's endpoints and credentials, and calls `use` with them. If SSH or Session Manager tunnels are
+ * needed and available, they are open while `use` runs.
  *
  * @param use gets the Terraform outputs if the endpoints are from a deployed cluster
  * @throws {UsageError} for invalid or conflicting options
@@ -101,7 +101,7 @@ export function withMembers<T>(
   );
 }
 
-/** Converts a connection to the options of a client for all members. */
+/** Returns the options for creating a `ClusterClient`: the connection's endpoints, credentials, tunnels and timeout. */
 export function clientOptions(connection: ClusterConnection): ClusterClientOptions {
   const { tls, user, connectTo, callTimeoutMs = defaultCallTimeoutMs } = connection;
   return { endpoints: clientUrls(connection), tls, user, connectTo, callTimeoutMs };
@@ -138,7 +138,10 @@ export async function explainFailure(
   return GUESSED.test(error.kind) ? withDiagnosis(error, connection) : error;
 }
 
-/** Matches the kinds of connection errors, such as TLS failures, whose exact cause needs a probe of the endpoints. */
+/**
+ * Matches the `kind` of a connection error whose cause the etcd client can only guess, e.g. `tls` or `disconnected`.
+ * For such errors, the endpoints are probed to find the exact cause.
+ */
 const GUESSED = /certificate|^(?:tls|not-etcd|speaks-tls|speaks-plain-text|disconnected)$/;
 
 /**
@@ -162,9 +165,9 @@ export function clientUrls(connection: ClusterConnection): readonly string[] {
 }
 
 /**
- * Parses a request timeout into milliseconds. `origin` is the option or variable to name in errors.
+ * Parses a request timeout such as `5s` into milliseconds. `origin` is the option or variable to name in errors.
  *
- * @throws {UsageError} if `text` is not a duration, or longer than an hour
+ * @throws {UsageError} if `text` is not a positive duration of at most one hour
  */
 export function parseCallTimeout(origin: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;

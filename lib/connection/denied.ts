@@ -12,8 +12,8 @@ interface Client {
 }
 
 /**
- * Returns the message and remedy for etcd's "permission denied" error. The remedy shows how to list the denied user's
- * permissions. For `operator`, the admin user of this CLI, it shows how to grant the missing role `root` instead.
+ * Returns the message and remedy to print for etcd's "permission denied" error. The remedy depends on the denied user,
+ * and is usually a command that lists the user's permissions.
  */
 export function explainDenied(options: EndpointOptions, { tls, user }: Client): Diagnostic {
   const name = user?.replace(/:.*/s, "") ?? commonNameOf(tls) ?? "";
@@ -41,11 +41,9 @@ export function explainDenied(options: EndpointOptions, { tls, user }: Client): 
   };
 }
 
-/**
- * Returns the shell commands that grant the role `root` to `operator`, the etcd user of this CLI. The commands need no
- * password: they issue a client certificate for the user `root`, which always exists, and log in with it.
- */
+/** Returns the shell commands that grant the role `root` to `operator`, the etcd user of this CLI. */
 export function grantRootToOperator(userExists = false): string[] {
+  // No password is needed: the commands log in with a new certificate for the user `root`, which always exists.
   const etcdctl = commandFor("etcdctl", { ...AS_OPERATOR, client: "root" });
   return [
     `${commandFor("pki issue")} --client root`,

@@ -9,7 +9,7 @@ import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 
 /** Options that select a deployed cluster. */
 export interface DeployedOptions extends DefinitionOptions {
-  /** File with the Terraform outputs. @default - they are read from the state of the cluster in the definition */
+  /** Path of a file with the cluster's Terraform outputs. @default - the outputs are read from the Terraform state */
   readonly outputsFile?: string | undefined;
   /** The cluster's Terraform outputs, if the caller has already read them. */
   readonly deployed?: ClusterOutputs | undefined;

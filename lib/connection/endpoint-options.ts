@@ -4,7 +4,7 @@ import type { TlsOptions } from "../verification";
 import type { ClusterEndpoints } from "../verification/options";
 import type { DeployedOptions } from "./deployed";
 
-/** Options that select endpoints and credentials. */
+/** CLI options that say which etcd endpoints to connect to, and with which credentials. */
 export interface EndpointOptions extends DeployedOptions, ClientCertificateOptions {
   readonly endpoints?: string | undefined;
   /** Kind of tunnel to connect through: `ssm` (AWS Session Manager) or `ssh`. */

@@ -13,10 +13,9 @@ import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 import { etcdctlVariables, type EtcdctlVariables } from "./etcdctl-environment";
 
 /**
- * Returns the endpoints and credentials to connect with. Endpoints come from `--endpoints`, else from ETCDCTL_ENDPOINTS
- * (unless a cluster is selected explicitly), else from the deployed cluster's Terraform outputs.
- *
- * Certificates from etcdctl's variables are not used for a deployed cluster, which has its own.
+ * Returns the endpoints and credentials to connect with. Endpoints come from `--endpoints`, else from
+ * ETCDCTL_ENDPOINTS, else from the deployed cluster's Terraform outputs. Selecting a cluster, e.g. with `--cluster`,
+ * skips ETCDCTL_ENDPOINTS.
  *
  * @throws {UsageError} for invalid or conflicting options
  * @throws {ExternalError} if nothing is deployed, or a file is missing
@@ -46,6 +45,7 @@ export async function resolveEndpoints(
 
   // Imported only if needed, because loading zod takes as long as the requests to three members.
   const { fromDeploy } = await import("./cluster-endpoints.js");
+  // A deployed cluster has its own certificates, so those in etcdctl's variables are not used.
   const resolved = await fromDeploy(options);
   const hasTls = resolved.tls !== undefined;
   reportIgnored(options, variables, hasTls);
@@ -53,8 +53,8 @@ export async function resolveEndpoints(
 }
 
 /**
- * Returns the name of the cluster that the options select, or undefined for a list of endpoints. Works even if
- * {@link resolveEndpoints} fails, e.g. because nothing is deployed.
+ * Returns the name of the cluster that the options select, even if it is not deployed. Returns undefined if the user
+ * gave only endpoints, e.g. with `--endpoints`.
  *
  * @throws {CdktfEtcdError} if the name cannot be read
  */
@@ -132,10 +132,10 @@ function hasClusterOption(options: EndpointOptions): boolean {
 }
 
 /**
- * Prints a notice if ETCDCTL_* variables are set but ignored for the deployed cluster. Prints nothing if an option
- * selects the cluster.
+ * Prints a notice that lists the ETCDCTL_* variables that are ignored in favor of the deployed cluster's endpoints and
+ * certificates. Prints nothing if the user chose the cluster with an option such as `--cluster`.
  *
- * @param hasTls whether the cluster uses TLS. Without TLS, ETCDCTL_USER is not ignored, because no client certificate
+ * @param hasTls whether the cluster uses TLS. If so, ETCDCTL_USER is ignored too, because the client certificate
  * identifies the user.
  */
 function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, hasTls: boolean): void {
@@ -151,7 +151,8 @@ function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, ha
 }
 
 /**
- * The etcdctl variables that are ignored for a deployed cluster, because they may select a different cluster or user.
+ * The ETCDCTL_* variables that may be ignored when a command takes its endpoints from Terraform's outputs, because they
+ * could select a different cluster or user.
  */
 const IGNORED_VARIABLES = [
   ["discoverySrv", "ETCDCTL_DISCOVERY_SRV"],
@@ -183,8 +184,8 @@ function fromList(
 }
 
 /**
- * Adds `https://` to an endpoint without a scheme. etcdctl uses TLS for such endpoints if there are certificates or
- * ETCDCTL_INSECURE_TRANSPORT is false.
+ * Adds `https://` to an endpoint without a scheme, e.g. `10.0.0.10:2379`. This mimics what etcdctl does when it has
+ * certificates, or when ETCDCTL_INSECURE_TRANSPORT is false.
  *
  * @see `credentialsForEndpoint` in https://github.com/etcd-io/etcd/blob/v3.5.16/client/v3/client.go
  */

@@ -35,9 +35,10 @@ export function etcdctlVariables(env: NodeJS.ProcessEnv) {
 }
 
 /**
- * Rejects etcdctl's `insecure-skip-tls-verify` setting. Commands must verify a server before they send data to it.
+ * Throws if the user has turned on etcdctl's `insecure-skip-tls-verify`, because commands must verify a server before
+ * they send data to it.
  *
- * @param origin the variable or flag with this value
+ * @param origin name of the environment variable or flag that `value` comes from
  * @throws {UsageError} if the value is true
  */
 export function requireTlsVerification(origin: string, value: string | undefined): void {
@@ -56,9 +57,9 @@ export interface EtcdctlConnection {
 }
 
 /**
- * Returns the environment variables that configure etcdctl for a cluster. The password is not included.
+ * Returns the ETCDCTL_* environment variables that point etcdctl at a cluster, except ETCDCTL_PASSWORD.
  *
- * @returns `undefined` for variables that must be unset, because they may be for another cluster
+ * @returns values by variable name. `undefined` means "unset it", because an old value may be for a different cluster.
  * @see https://etcd.io/docs/v3.5/dev-guide/interacting_v3/
  */
 export function etcdctlEnvironment({

@@ -21,16 +21,15 @@ export interface TunnelSockets {
 /**
  * Opens a local Unix socket for each working tunnel to a member, so that etcdctl can connect through the tunnels.
  *
- * With a tunnel's port on localhost, TLS would fail: etcdctl checks the certificate against the host in the URL. For a
- * Unix socket it checks the file name, so each socket is named after the member's host. See `translateEndpoint` in
- * https://github.com/etcd-io/etcd/blob/v3.6.17/client/v3/internal/endpoint/endpoint.go
- *
  * @throws {ExternalError} if no tunnel is open
  */
 export function openSockets(endpoints: readonly string[], tunnels: Tunnels): TunnelSockets {
   reportFailedTunnels(endpoints, tunnels);
 
   const open = endpoints.filter((endpoint) => tunnels.tunnelFailure(endpoint) === undefined);
+  // With a tunnel's port on localhost, TLS would fail: etcdctl checks the certificate against the host in the URL. For
+  // a Unix socket it checks the file name, so each socket is named after the member's host. See `translateEndpoint` in
+  // https://github.com/etcd-io/etcd/blob/v3.6.17/client/v3/internal/endpoint/endpoint.go
   const fileOf = (folder: string, endpoint: string): string =>
     join(folder, String(open.indexOf(endpoint)), addressOf(endpoint).host);
   // Node truncates longer paths without an error: unix(7).

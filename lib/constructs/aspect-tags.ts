@@ -10,17 +10,15 @@ import type { Instance } from "@cdktf/provider-aws/lib/instance";
 import { Aspects, Fn, Token, type TerraformElement } from "cdktf";
 import { valueAt } from "../cluster/schema-issues";
 
-/** Returns the tags that a resource has so far, including those from `addOverride`. The map can be a token. */
+/** Returns the tags set on a resource so far, including with `addOverride`. The result can be a CDKTF token. */
 export function tagsOf(resource: EbsVolume | Instance): Record<string, string> {
   const path = ["resource", resource.terraformResourceType, resource.friendlyUniqueId, "tags"];
   return valueAt(resource.toTerraform(), path) as Record<string, string>;
 }
 
-/**
- * Keeps a resource or data source free of tags, by removing those that a user's CDKTF aspect adds. This avoids
- * `addOverride`, which would clutter the metadata in the synthesized JSON.
- */
+/** Keeps a resource or data source untagged, even if a user's CDKTF aspect tags the whole stack. */
 export function keepUntagged(element: TerraformElement & { resetTags?: () => void }): void {
+  // Removing the tags with `addOverride` would clutter the metadata in the synthesized JSON.
   const overrides = valueAt(element, ["rawOverrides"]) as { tags?: unknown };
   Aspects.of(element).add({ visit: () => element.resetTags?.() });
   Aspects.of(element).add({ visit: () => delete overrides.tags });

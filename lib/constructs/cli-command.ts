@@ -8,8 +8,8 @@ import { escapeTemplate } from "./hcl-string";
 const PLAIN_WORD = /^[A-Za-z0-9@%+=:,./_-]+$/;
 
 /**
- * Returns a provisioner that runs this package's CLI. All paths are relative, so that the synthesized JSON is the same
- * in every checkout.
+ * Returns a `local-exec` provisioner that runs `cdktf-etcd` with `args`. The CLI's path and the working directory are
+ * relative, so that the synthesized JSON is the same in every checkout.
  *
  * `args` must be literal text, without references to Terraform's state. Otherwise, anyone who can change the state
  * could inject shell commands.

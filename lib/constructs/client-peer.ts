@@ -7,8 +7,8 @@ import { quote } from "../common/messages";
 import { resolveTokens } from "./hcl-string";
 
 /**
- * Clients of a cluster: a security group or a prefix list (as a resource, a data source or an ID), or an IPv4 range.
- * For a reference that does not show what it is, e.g. a variable, use `{ securityGroupId }`, `{ prefixListId }` or
+ * A source of traffic to allow: a security group or prefix list (as a resource, data source or ID), or an IPv4 range.
+ * If the kind cannot be inferred, e.g. for a Terraform variable, pass `{ securityGroupId }`, `{ prefixListId }` or
  * `{ cidr }`.
  */
 export type ClientPeer =
@@ -25,8 +25,8 @@ export type Peer =
   | { readonly prefixListId: string };
 
 /**
- * The kinds of sources that `allowFrom` accepts: security group, prefix list and IPv4 range. `pattern` recognizes the
- * kind from a literal value or a Terraform reference.
+ * The kinds of traffic sources that `EtcdCluster.allowFrom` accepts: security group, prefix list and IPv4 range.
+ * `pattern` recognizes the kind from a literal value, such as `sg-0123`, or from a Terraform reference.
  */
 const KINDS = [
   {
@@ -44,7 +44,10 @@ const KINDS = [
   { key: "cidr", attribute: "cidrIpv4", type: clientCidr, pattern: /^\d|\/\d+$|cidr_block\}$/ },
 ] as const;
 
-/** Texts for errors, by port: the method that opens the port, and the advice for a range that is too wide. */
+/**
+ * Parts of the error messages of `allowFrom` (client port) and `allowMetricsFrom` (metrics port): the method's name,
+ * and the advice for a CIDR range that is too wide.
+ */
 const PORTS = {
   client: {
     method: "allowFrom",

@@ -58,7 +58,7 @@ export interface EtcdProps extends Omit<
   EtcdDefinition,
   "backup" | "clientPort" | "peerPort" | "listenOnAllInterfaces" | "dataDir"
 > {
-  /** `false` for no hourly backups. @default - the last 24 are kept, and one per day for 30 days */
+  /** `false` disables the hourly backups. @default - the last 24 are kept, and one per day for 30 days */
   readonly backup?: false | undefined;
 }
 
@@ -120,8 +120,8 @@ export function clusterOf(scope: Construct, props: EtcdClusterProps | ValidatedC
 }
 
 /**
- * Validates the construct's props as a cluster definition, returns the resulting cluster, and appends errors to
- * `issues`. `aws.region` defaults to the provider's region.
+ * Converts the props of `EtcdCluster` to a validated cluster definition, with the provider's region as the default for
+ * `aws.region`. Appends validation errors to `issues`.
  */
 function define(
   scope: Construct,

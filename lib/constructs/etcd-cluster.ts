@@ -56,8 +56,9 @@ import { writeDefinition } from "./stack-definition";
  * `npx cdktf-etcd pki init --stack cdktf.out/stacks/NAME`.
  *
  * The defaults create these billed resources: three m7g.large instances with 8 GiB root volumes and 20 GiB data
- * volumes, a KMS key, an S3 bucket, and six interface endpoints for `sessionManager`. `network.internet: nat` adds a
- * NAT gateway with a public address. `public` adds a public address per member, and needs no interface endpoints.
+ * volumes, a KMS key, an S3 bucket, and two three-zone interface endpoints for `sessionManager`.
+ * `network.internet: nat` adds a NAT gateway with a public address. `public` adds a public address per member, and
+ * needs no interface endpoints.
  * https://calculator.aws
  *
  * @throws {DefinitionError} with all errors in the props
@@ -72,10 +73,11 @@ export class EtcdCluster extends Construct {
   /** IDs of the members' subnets. You can add other resources to them. */
   readonly subnetIds: readonly string[];
   /**
-   * IDs of the subnets' route tables, e.g. for a route to a peered VPC. In an existing VPC, those in the definition.
+   * IDs of the subnets' route tables, e.g. for a route to a peered VPC. In an existing VPC, this equals
+   * `aws.network.routeTableIds`.
    */
   readonly routeTableIds: readonly string[];
-  /** Name of the cluster's bucket. */
+  /** The cluster's S3 bucket name. */
   readonly bucketName: string;
   /** ARN of the cluster's bucket. */
   readonly bucketArn: string;
@@ -143,14 +145,14 @@ export class EtcdCluster extends Construct {
     }
   }
 
-  /** The validated definition, with the addresses of all members, and with what {@link addCloudInit} has added. */
+  /** The validated cluster definition, including all members' addresses and any additions from {@link addCloudInit}. */
   get cluster(): AwsCluster {
     return this.definition;
   }
 
   /**
-   * Adds files, packages and commands to the cloud-init of all members, after those in `aws.cloudInit` and of earlier
-   * calls. Existing members get them with `roll`. Synthesis fails if user data becomes larger than 16 KiB.
+   * Adds files, packages and commands to the cloud-init of all members, after those from `aws.cloudInit` and earlier
+   * calls. Run `cdktf-etcd roll` to update existing members. Synthesis fails if the user data exceeds 16 KiB.
    *
    * Commands must not reboot the machine or stop etcd. User data is in the plan and the state: do not add secrets.
    *
@@ -163,7 +165,7 @@ export class EtcdCluster extends Construct {
   /**
    * Opens the client port, and `etcd.metricsPort` if it is set, to a security group, a prefix list or an IPv4 range.
    *
-   * This adds to `aws.clientAccess`. Without that, a new VPC is open to all its addresses only until the first call.
+   * Adds to `aws.clientAccess`. If that is unset, calling this removes the default rule that allows the whole new VPC.
    *
    * @throws {UsageError} if the peer is invalid, or a range that is wider than a /8
    */
@@ -173,7 +175,7 @@ export class EtcdCluster extends Construct {
 
   /**
    * Opens only `etcd.metricsPort` to a scraper, e.g. Prometheus. This adds to `aws.metricsAccess`, and does not change
-   * the clients.
+   * client access.
    *
    * @throws {UsageError} without `etcd.metricsPort`, or if the peer is invalid, or a range that is wider than a /8
    */
@@ -277,7 +279,8 @@ export class EtcdCluster extends Construct {
   }
 
   /**
-   * Adds the plan checks that cover all members, e.g. for parallel replacements, certificates and outdated instances.
+   * Adds Terraform checks that span all members. They fail a plan if, for example, certificates are missing, or several
+   * EC2 instances would be replaced at once.
    */
   private addMemberChecks(deployed: DeployedMembers): void {
     const instances = [...this.instances.values()].map(({ instance }) => instance);

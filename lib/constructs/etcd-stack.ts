@@ -11,7 +11,9 @@ import { unescapedProjectFolder } from "./cli-command";
 /** Construct ID of the cluster. */
 export const CLUSTER_ID = "cluster";
 
-/** Prefixes of construct paths that are left out of Terraform resource names, to keep the names short. */
+/**
+ * Leading parts of construct paths, such as `cluster/members`, that are dropped to shorten Terraform resource names.
+ */
 const OMITTED_SCOPES = [[CLUSTER_ID, "members"], [CLUSTER_ID]];
 
 /** A valid Terraform name. https://developer.hashicorp.com/terraform/language/syntax/configuration#identifiers */
@@ -30,8 +32,8 @@ export abstract class EtcdStack extends TerraformStack {
   }
 
   /**
-   * Sets Terraform's `required_version` in a separate `versions.tf`. With that setting in the synthesized JSON, the
-   * security scanner checkov would fail to parse the stack, and report no findings.
+   * Writes Terraform's `required_version` to a `versions.tf` next to the synthesized JSON. The file is separate because
+   * the security scanner checkov cannot parse JSON with that setting, and would then report no findings.
    */
   protected requireTerraform(versions: string): void {
     afterSynthesis(this, (folder) =>
@@ -60,8 +62,8 @@ export abstract class EtcdStack extends TerraformStack {
   }
 
   /**
-   * Returns a block's Terraform name without CDKTF's hash, e.g. `etcd-0_instance` for
-   * `cluster/members/etcd-0/instance`.
+   * Returns the Terraform name of a resource or other element, without CDKTF's hash suffix where possible. For example,
+   * the construct `cluster/members/etcd-0/instance` is named `etcd-0_instance`.
    */
   protected override allocateLogicalId(element: TerraformElement | Construct["node"]): string {
     const node = "node" in element ? element.node : element;
@@ -75,15 +77,15 @@ export abstract class EtcdStack extends TerraformStack {
 }
 
 /**
- * Returns the folder of the user's own CDKTF stack, which commands suggested in messages need as `--stack`. Returns
- * undefined if the stack was generated from a `cluster.yaml`.
+ * Returns the `--stack` value for CLI commands suggested in messages: `cdktf.out/stacks/NAME`. Returns undefined for a
+ * stack generated from `cluster.yaml`, because only user-written CDKTF stacks need that option.
  */
 export function stackOption(scope: Construct): string | undefined {
   const stack = TerraformStack.of(scope);
   return stack instanceof EtcdStack ? undefined : `cdktf.out/stacks/${stack.node.id}`;
 }
 
-/** Returns the `roll` command to suggest in messages, with `--stack` if the scope is in the user's own stack. */
+/** Returns the `cdktf-etcd roll` command line to suggest in messages, with `--stack` in a user-written CDKTF stack. */
 export const rollCommand = (scope: Construct): string => commandFor("roll", { stack: stackOption(scope) });
 
 /** Calls `write` with the stack's folder after CDKTF has synthesized the stack. */
@@ -98,13 +100,13 @@ export function afterSynthesis(stack: TerraformStack, write: (folder: string) =>
 }
 
 /**
- * Adds the cluster's Terraform outputs. Each prints as one line, so that they do not push the result of the post-deploy
- * health check off the screen.
+ * Adds the cluster's Terraform outputs, such as `etcd_endpoints`.
  *
  * @returns the output with the cluster data that the cdktf-etcd CLI reads
  */
 export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterOutputs): TerraformOutput {
   const { name, members, aws } = outputs;
+  // Each output prints as one line, so that the result of the post-deploy health check stays on the screen.
   const output = new TerraformOutput(scope, CLUSTER_OUTPUT, {
     // With a plain object, CDKTF 0.21 calls `util.isArray`, for which Node 24 prints a deprecation warning.
     value: Lazy.anyValue({ produce: () => outputs }),

@@ -1,26 +1,29 @@
 import { DefaultTokenResolver, StringConcat, TerraformLocal, Token, Tokenization } from "cdktf";
 import type { Construct } from "constructs";
 
-/** Formats a value in a Terraform expression. Strings are quoted, references are not. */
+/** Formats a string for use in a Terraform expression: quotes literal text, and leaves a CDKTF token unchanged. */
 export function hclString(value: string): string {
   return Token.isUnresolved(value) ? value : JSON.stringify(value);
 }
 
 /**
- * Escapes template sequences, so that Terraform does not interpret them. References to resources, which are CDKTF
- * tokens, are kept.
+ * Escapes `${` and `%{` in a text, so that Terraform takes them literally. CDKTF tokens are not escaped, so references
+ * to resources still work.
  * @see https://developer.hashicorp.com/terraform/language/expressions/strings#escape-sequences-1
  */
 export function escapeTemplate(text: string): string {
   return text.replace(/([$%])\{(?!TfToken\[)/g, "$1$1{");
 }
 
-/** Adds a Terraform local, and returns its address for expressions. */
+/** Adds a Terraform local, and returns its address, `local.NAME`. */
 export function addLocal(scope: Construct, id: string, value: unknown): string {
   return `local.${new TerraformLocal(scope, id, value).friendlyUniqueId}`;
 }
 
-/** Adds a Terraform local for an expression, and returns its address. Named parts make long expressions readable. */
+/**
+ * Adds a Terraform local that evaluates `expression`, and returns its address, `local.NAME`. Use it to split a long
+ * expression into readable parts.
+ */
 export function addExpressionLocal(scope: Construct, id: string, expression: string): string {
   return addLocal(scope, id, `\${${expression}}`);
 }
@@ -65,10 +68,11 @@ class Lines extends TerraformLocal {
  * Adds a Terraform local that holds a text as a list of lines, so that a diff of the synthesized JSON shows which lines
  * have changed.
  *
- * @param text returns the text at synthesis. It is not a `Lazy` value, because CDKTF would reword its errors.
+ * @param text called at synthesis to produce the text
  * @returns the Terraform expression that joins the lines
  */
 export function addLinesLocal(scope: Construct, id: string, text: () => string): string {
+  // `text` is not a `Lazy` value, because CDKTF would reword its errors.
   const lines = new Lines(scope, id, text);
   return `join("\\n", local.${lines.friendlyUniqueId})`;
 }

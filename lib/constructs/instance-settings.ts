@@ -52,17 +52,21 @@ export const IGNORED_CHANGES = [
 ];
 
 /**
- * Terraform locals that show where a member's EC2 instance differs from the definition. They cover the settings that
- * are only applied by replacing the instance, named by their keys in the definition, e.g. `aws.instanceType`.
- *
- * AMIs are only compared if the definition has one. The default is the latest AMI, which changes every few days.
+ * Terraform locals that compare a member's deployed EC2 instance with the cluster definition. They cover settings that
+ * take effect only when the instance is replaced, e.g. `aws.instanceType` and `etcd.release`.
  */
 export class InstanceSettings extends Construct {
-  /** Terraform expression for the settings of the existing instance. */
+  /** Terraform expression for a map of the deployed EC2 instance's settings, with keys such as `aws.instanceType`. */
   readonly actual: string;
-  /** Terraform expression for the settings in the definition, which a replacement instance would get. */
+  /**
+   * Terraform expression for a map of the settings that a new EC2 instance would get from the cluster definition, with
+   * keys such as `aws.instanceType`.
+   */
   readonly defined: string;
-  /** Terraform expression for a text that lists where the instance differs from the definition; empty if nowhere. */
+  /**
+   * Terraform expression for a text that lists how the EC2 instance differs from the cluster definition, e.g.
+   * `aws.instanceType m7g.large → m7g.xlarge`. The text is empty if the instance is up to date.
+   */
   readonly differences: string;
 
   constructor(
@@ -77,6 +81,7 @@ export class InstanceSettings extends Construct {
       "aws.cloudInit": Lazy.stringValue({ produce: () => additionsDigest(finalCluster()) }),
       "aws.instanceType": instanceType,
       "aws.placement": placement,
+      // Only a pinned AMI is compared. The default is the latest AMI, which changes every few days.
       ...(amiId === undefined ? { "aws.image": image } : { "aws.amiId": amiId }),
       "CA certificates": `\${${caDigest(this, cluster)}}`,
     });

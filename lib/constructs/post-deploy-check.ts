@@ -11,12 +11,8 @@ import { addLocal } from "./hcl-string";
 import { authTrigger, TerraformData } from "./terraform-data";
 
 /**
- * Runs `cdktf-etcd verify` at the end of each deploy that creates, changes or deletes a resource in `parent`, including
- * resources that are added later.
- *
- * The trigger is a data source with all these resources in `depends_on`. If one changes, the data source is unknown
- * during the plan, so Terraform replaces the resource that runs `verify`. Direct references as triggers would make
- * plans report harmless drift, such as `tags = {}`.
+ * Makes Terraform run `cdktf-etcd verify` at the end of an apply that creates, changes or deletes an AWS resource in
+ * `parent`. This includes resources that are added to `parent` after this call.
  * @see https://developer.hashicorp.com/terraform/language/data-sources#dependencies
  */
 export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outputs: ClusterOutputs): void {
@@ -40,6 +36,9 @@ export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outpu
       .map(({ terraformResourceType, friendlyUniqueId }) => `${terraformResourceType}.${friendlyUniqueId}`)
       .toSorted();
 
+  // The trigger is a data source with all resources in `depends_on`. If one changes, the data source is unknown during
+  // the plan, so Terraform replaces the resource that runs `verify`. Direct references as triggers would make plans
+  // report harmless drift, such as `tags = {}`.
   // This data source sends no request.
   const afterChanges = new DataAwsPartition(scope, "after_changes");
   afterChanges.dependsOn = Lazy.listValue({ produce: addresses });

@@ -46,7 +46,10 @@ const CORRUPTS_REQUESTS = "6.57.0";
  */
 const FIRST_UNKNOWN_RELEASE = "6.67.0";
 
-/** Supported versions of the AWS provider. CDKTF's bindings would require exactly 6.25.0, which is not one of them. */
+/**
+ * Terraform version constraint for the supported releases of the AWS provider. Without it, CDKTF would pin the
+ * unsupported release 6.25.0.
+ */
 const AWS_PROVIDER_VERSIONS = [
   ">= 5.100.0",
   `< ${FIRST_UNKNOWN_RELEASE}`,
@@ -91,8 +94,8 @@ function reportReplacedVersion(scope: Construct): void {
 }
 
 /**
- * Whether a version constraint selects a provider release that is too old or broken. Returns false for any form other
- * than `X.Y.Z` or `X.Y`, optionally after `=` or `~>`.
+ * Whether a version constraint pins the AWS provider to a release known to be too old or broken. Only simple forms such
+ * as `6.25.0`, `= 6.25` and `~> 4.0` are checked; others return false.
  */
 function isKnownToFail(constraint: string): boolean {
   const [, operator, major, minor, patch] = /^(=|~>)? *(\d+)\.(\d+)(\.\d+)?$/.exec(constraint.trim()) ?? [];

@@ -10,8 +10,8 @@ import type { Construct } from "constructs";
 import { DefinitionError } from "../common/errors";
 
 /**
- * Sets `provider` on the AWS resources and data sources in a scope, including those that are added later. Synthesis
- * fails if the provider's region is not `region`. A region that only Terraform knows is checked by {@link ZoneChecks}.
+ * Makes `provider` the default for the AWS resources and data sources in a scope, including ones added later. Also
+ * fails synthesis if the provider is known to have a region other than `region`.
  *
  * @param provider undefined for the default provider of the stack
  * @throws {DefinitionError} if `provider` is not an AWS provider of the stack
@@ -32,6 +32,7 @@ export function useProvider(scope: Construct, region: string, provider: Terrafor
   scope.node.addValidation({
     validate: () => {
       const actual = providerRegion(scope, provider);
+      // ZoneChecks checks a region that only Terraform knows.
       if (actual === undefined || actual === region) return [];
       return [
         provider === undefined

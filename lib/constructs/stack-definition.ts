@@ -13,8 +13,8 @@ import { resolveTokens } from "./hcl-string";
 const definitionsOf = new WeakMap<TerraformStack, (() => StackContent["clusters"][number])[]>();
 
 /**
- * Writes a cluster's definition and its members' user data to the stack's folder after synthesis. Commands with
- * `--stack` read the definition from there. All clusters of a stack share one definition file.
+ * Writes a cluster's definition to the stack's output folder after synthesis, so that commands with `--stack` can read
+ * it. Also writes the members' EC2 user data there, for review.
  *
  * @param clients client names passed to `EtcdCluster.grantClient`. The list can grow until synthesis.
  */
@@ -46,7 +46,7 @@ export function writeDefinition(
   });
 }
 
-/** Writes the user data of each member to a file of its own, for reviewers. */
+/** Writes each member's EC2 user data to a `.cloud-init.yaml` file, so that users can review it. */
 function writeCloudInit(folder: string, clusters: StackContent["clusters"]): void {
   // CDKTF does not empty the folder, which may have the files of removed members.
   for (const file of readdirSync(folder)) {

@@ -5,17 +5,17 @@ import type { AwsCluster, Member } from "../cluster/cluster";
 export const CLUSTER_TAG = "etcd-cluster";
 /** Key of the tag with the member's name, for resources of a single member. */
 export const MEMBER_TAG = "etcd-member";
-/** Key of the tag with a digest of the CA files with which an instance was created. */
+/** Key of the EC2 instance tag that holds a hash of the CA certificates at the time of launch. */
 export const CAS_TAG = "etcd-cas";
-/** Key of the tag with the ID of the member's previous instance. */
+/** Key of the tag on a replacement EC2 instance that holds the ID of the instance it replaced. */
 export const REPLACES_TAG = "etcd-replaces";
 
-/** Returns the tags for a resource: those in the definition, the cluster's tag and `Name`. */
+/** Returns the tags for an AWS resource: the definition's `aws.tags`, plus `etcd-cluster` and `Name`. */
 export function tagsFor(cluster: AwsCluster, name: string): Record<string, string> {
   return { ...cluster.aws.tags, [CLUSTER_TAG]: cluster.name, Name: name };
 }
 
-/** Tags for a resource of a single member. `Name` is `CLUSTER-MEMBER`, followed by the suffix. */
+/** Returns the tags for an AWS resource that belongs to one member. `Name` is `<cluster>-<member><suffix>`. */
 export function memberTags(cluster: AwsCluster, member: Member, suffix = ""): Record<string, string> {
   return { ...tagsFor(cluster, `${cluster.name}-${member.name}${suffix}`), [MEMBER_TAG]: member.name };
 }
@@ -28,8 +28,8 @@ const MAX_ROLE_NAME_LENGTH = 64;
 const DIGEST_LENGTH = 8;
 
 /**
- * Joins the parts of a role's name. If it is too long, replaces the end with a hash, so that names stay unique and
- * stable.
+ * Joins `parts` into an IAM role name. If the name is too long for IAM, replaces its end with a hash, so that names
+ * stay unique and stable.
  */
 export function iamName(...parts: readonly string[]): string {
   const name = parts.join("-");

@@ -6,7 +6,7 @@ interface TerraformDataProps extends Pick<
   TerraformMetaArguments,
   "dependsOn" | "forEach" | "lifecycle" | "provisioners"
 > {
-  /** Values that replace the resource when they change. */
+  /** The `triggers_replace` argument: Terraform replaces the resource when one of these values changes. */
   readonly triggersReplace: Readonly<Record<string, unknown>>;
 }
 
@@ -34,18 +34,16 @@ export class TerraformData extends TerraformResource {
     return { triggers_replace: hashMapper(anyToTerraform)(this.triggersReplace) };
   }
 
-  /**
-   * Rejects `cdktf synth --hcl`, whose output would lack the `check` blocks. The rejection is in this class because
-   * every cluster's stack contains a `terraform_data`.
-   */
+  /** Throws to reject `cdktf synth --hcl`, because the HCL output would lack the stack's `check` blocks. */
   override toHclTerraform(): never {
+    // This class throws the error because every cluster's stack contains a `terraform_data`.
     throw new UsageError("cdktf-etcd does not support HCL output", { remedy: "omit --hcl" });
   }
 }
 
 /**
- * Returns a `triggers_replace` entry that runs the post-deploy check again when the definition's `auth` changes.
- * Terraform does not apply `auth` itself, so the check has to remind the user to run `cdktf-etcd roll`.
+ * Returns a `triggers_replace` entry that reruns a provisioner when the definition's `auth` setting changes. Locally,
+ * the provisioner applies the setting; on AWS, it reminds the user to run `cdktf-etcd roll`.
  */
 export const authTrigger = ({ auth }: { readonly auth?: boolean | undefined }): Record<string, string> =>
   auth === undefined ? {} : { auth: String(auth) };

@@ -1,7 +1,7 @@
 import type { ClusterClient } from "../client";
 import type { Layout } from "./layouts";
 
-/** The etcd client and settings that a `ServiceRegistry` shares with its `Registration` and `Discovery` objects. */
+/** The state, such as the etcd client, that a `ServiceRegistry` shares with its registrations and discoveries. */
 export interface RegistryContext {
   readonly client: ClusterClient;
   readonly layout: Layout;

@@ -11,13 +11,11 @@ import { emitSafely, Loop, type ReadyOptions } from "./loop";
 /** The locally cached service instances, and whether they are up to date. Empty and stale until etcd is first read. */
 export interface Snapshot extends Listing {
   /**
-   * Whether the cached instances may be out of date: no etcd member with a quorum has confirmed them within the last
-   * `callTimeoutMs` plus 1 s.
+   * Whether the cached service instances may be out of date. They become stale `callTimeoutMs` + 1 s after etcd last
+   * confirmed them.
    */
   readonly isStale: boolean;
-  /**
-   * When etcd last confirmed that the cached instances are up to date, as `Date.now()`; `undefined` if it never has.
-   */
+  /** When etcd last confirmed the cached service instances, in Unix milliseconds; `undefined` if it never has. */
   readonly confirmedAt: number | undefined;
 }
 
@@ -43,10 +41,7 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
   private readonly feed: Feed;
   private readonly readers = new Set<Readable>();
   private confirmedAt: number | undefined;
-  /**
-   * The `performance.now()` time at which the cached instances become stale; 0 once `stale` was emitted. A timer alone
-   * would not be enough, because it fires late if the process was suspended.
-   */
+  /** The `performance.now()` time at which the cached service instances become stale; 0 if they are marked stale. */
   private freshUntil = 0;
   private staleTimer: NodeJS.Timeout | undefined;
 
@@ -64,10 +59,11 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
   }
 
   /**
-   * The cached service instances, and whether they are stale. The arrays are immutable, and are only replaced when a
-   * key changes, so they can be compared with `===`.
+   * The cached service instances, and whether they are stale. `snapshot.instances` stays the same array until a key
+   * changes, so `===` detects changes.
    */
   get snapshot(): Snapshot {
+    // The timer alone would not be enough, because it fires late if the process was suspended.
     const isStale = performance.now() >= this.freshUntil;
     return { ...this.table.listing, isStale, confirmedAt: this.confirmedAt };
   }

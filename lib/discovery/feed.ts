@@ -3,22 +3,20 @@ import type { ClusterClient, EndpointProblem, MemberClient, RawWatch, WatchReply
 import type { Finding, InstanceTable } from "./instances";
 
 export const CHECK_EVERY_MS = 500;
-/** Number of unanswered progress requests after which an etcd watch that delivers no events counts as hung. */
+/** Initial number of unanswered progress requests after which an etcd watch counts as hung. */
 const SILENT_CHECKS = 2;
-/**
- * Upper limit for the number of progress requests that an etcd watch may leave unanswered. The allowance doubles each
- * time a watch seems hung, because it may only be slow to catch up on old revisions.
- */
+/** Maximum number of unanswered progress requests before an etcd watch counts as hung. */
 const MAX_SILENT_CHECKS = 32;
 /**
- * Number of watch progress notifications to go back, about 5 s, when choosing the revision to resume a watch from.
- * Resuming from the latest one could skip events: early etcd 3.5 releases report progress ahead of pending events,
- * which they send every 100 ms (https://github.com/etcd-io/etcd/issues/15220).
+ * Number of recent progress notifications to keep (about 5 s). An interrupted watch resumes from the oldest, because
+ * early etcd 3.5 releases can report progress before they have sent all events.
+ *
+ * @see https://github.com/etcd-io/etcd/issues/15220
  */
 const PROGRESS_REPORTS = 10;
 /**
- * Maximum number of missed revisions that a resumed watch replays. If it is further behind, the current keys are read
- * instead. With values of 1 kB, etcd reads this much history in about 50 ms.
+ * Maximum number of missed revisions that a resumed watch replays, which takes etcd about 50 ms with 1 kB values. If
+ * more were missed, the current keys are read instead.
  */
 const MAX_MISSED_REVISIONS = 10_000n;
 
@@ -35,9 +33,9 @@ interface FeedListener {
 export class Feed {
   private member: MemberClient | undefined;
   private watch: RawWatch | undefined;
-  /** Why the watch has ended. */
+  /** The error that ended the etcd watch, if any. */
   private problem: EndpointProblem | undefined;
-  /** The cluster revision that the watch must reach to prove that it is up to date, and when that revision was read. */
+  /** The revision that the watch must reach to count as up to date. `at` is when it was read from the cluster. */
   private awaited: { readonly revision: bigint; readonly at: number } | undefined;
   private silentChecks = 0;
   private allowedSilentChecks = SILENT_CHECKS;
@@ -51,8 +49,7 @@ export class Feed {
   ) {}
 
   /**
-   * Runs one periodic health check of the etcd watch. Starts the watch if there is none, and restarts it if a different
-   * member responds first, or if the cluster was restored.
+   * Checks once that the etcd watch is up to date, and starts or restarts the watch if necessary.
    * @throws EndpointProblem if a request or the watch fails; the signal's reason if it is aborted
    */
   async check(signal: AbortSignal): Promise<void> {
@@ -99,14 +96,13 @@ export class Feed {
     return this.progress.at(-1) ?? this.table.revision;
   }
 
-  /**
-   * Returns the revision from which to resume the watch, or 0 to start from the latest one if too many were missed. A
-   * long replay is harmful, because etcd blocks writes while it reads the history of all keys (`syncWatchers` in etcd's
-   * server/storage/mvcc/watchable_store.go).
-   */
+  /** Returns the revision from which to resume the watch, or 0 (meaning latest) if the watch is too far behind. */
   private resumeRevision(latest: bigint): bigint {
+    // A long replay is harmful, because etcd blocks writes while it reads the history of all keys (`syncWatchers` in
+    // etcd's server/storage/mvcc/watchable_store.go).
     if (latest - this.reached > MAX_MISSED_REVISIONS) return 0n;
 
+    // The latest progress notification can be ahead of pending events, which etcd sends every 100 ms.
     return this.progress.at(-PROGRESS_REPORTS) ?? this.table.revision;
   }
 
@@ -119,6 +115,7 @@ export class Feed {
     const problem = this.problem ?? (isHung ? timedOut(this.silentChecks * CHECK_EVERY_MS) : undefined);
     if (problem === undefined) return;
 
+    // The next watch gets more time, because this one may only have been slow to catch up on old revisions.
     if (isHung) this.allowedSilentChecks = Math.min(2 * this.allowedSilentChecks, MAX_SILENT_CHECKS);
     this.close();
     this.member?.markUnresponsive();
@@ -127,8 +124,9 @@ export class Feed {
   }
 
   /**
-   * Reads the service keys at `revision`, replaces the cache with them, and reports the differences to the listener.
-   * These reveal missed events or a restored cluster. Reads the latest revision if `revision` is 0 or compacted.
+   * Reloads the cached service instances from etcd, and reports the differences to the listener.
+   *
+   * @param revision the revision to read. If it is 0 or compacted, the latest one is read.
    */
   private async list(member: MemberClient, revision: bigint, signal: AbortSignal): Promise<void> {
     const request = { ...this.table.range, revision: String(revision) };
@@ -139,6 +137,7 @@ export class Feed {
 
     const { kvs, header } = list.value;
     this.progress = [];
+    // The differences reveal missed events or a restored cluster.
     this.listener.found(this.table.replace(kvs.map(keyValueOf), revision || BigInt(header.revision)));
   }
 

@@ -10,20 +10,20 @@ export type ServiceQuery = string | { readonly all: true };
 export interface ServiceInstance {
   readonly service: string;
   readonly instance: string;
-  /** Address in any format that its clients understand: `http://10.0.3.7:8080`, `10.0.3.7:8080`. */
+  /** Address at which clients reach the service instance, in any format, e.g. `http://10.0.3.7:8080`. */
   readonly endpoint: string;
-  /** The registered metadata, or `{}`. It is not validated: other programs can write any JSON. */
+  /** Custom data published with the service instance, or `{}`. Other programs can write any JSON here. */
   readonly metadata: Readonly<Record<string, unknown>>;
   readonly key: string;
   readonly createRevision: bigint;
   readonly modRevision: bigint;
-  /** Lease ID in decimal; `0` without a lease. */
+  /** ID of the key's etcd lease, in decimal; `0` without a lease. */
   readonly leaseId: string;
 }
 
 /**
- * An etcd key that cannot be parsed as a service instance. If the key was valid before, its instance is reported as
- * `removed`.
+ * An etcd key under the service prefix that cannot be parsed as a service instance. If a valid key becomes invalid, its
+ * service instance is reported as `removed`.
  */
 export interface InvalidEntry {
   readonly key: string;
@@ -42,11 +42,11 @@ export interface Listing {
 /** The addition, change or removal of a service instance. Each is reported once, in the order of etcd's revisions. */
 export interface Change {
   readonly type: "added" | "changed" | "removed";
-  /** The instance after the change; if it was removed, its last state. */
+  /** The service instance after the change; if it was removed, its last state. */
   readonly instance: ServiceInstance;
-  /** The instance before the change; only if it was `changed`. */
+  /** The service instance before the change. Set only if `type` is `changed`. */
   readonly previous?: ServiceInstance | undefined;
-  /** The etcd revision of the change. If `isFromList` is true, the revision at which all keys were read again. */
+  /** The etcd revision of the change. For a change found by rereading all keys, the revision of that read. */
   readonly revision: bigint;
   /**
    * Whether the change was found by reading all keys again, instead of by a watch event. This happens after a
@@ -57,7 +57,7 @@ export interface Change {
 
 export type Finding = Change | InvalidEntry;
 
-/** An in-memory cache of the instances of one service, or of all. Its update methods return what has changed. */
+/** An in-memory cache of the service instances that are registered in etcd, for one service or for all services. */
 export class InstanceTable {
   readonly range: KeyRange;
   /** The etcd revision that the cache reflects; 0 until it is first filled. */
@@ -133,7 +133,7 @@ export class InstanceTable {
   /**
    * Parses a key and its value as a service instance.
    *
-   * @returns `undefined` for a different service with the same prefix, such as `shop/basket` for `shop`
+   * @returns `undefined` if the key belongs to a different service, e.g. to `shop/basket` when `shop` was requested
    */
   private read({ key: bytes, value, ...stored }: KeyValue): ServiceInstance | InvalidEntry | undefined {
     const { prefix, hasNestedInstances, endpointField, metadataField } = this.layout;

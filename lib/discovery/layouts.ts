@@ -3,7 +3,7 @@ import { UsageError } from "../common/errors";
 /** How service instances are stored in etcd: the key is `<prefix><service>/<instance>`, the value a JSON object. */
 export interface Layout {
   readonly prefix: string;
-  /** Whether instance names may contain slashes. Service names always may. */
+  /** Whether the `<instance>` part of the key `<prefix><service>/<instance>` may contain slashes. */
   readonly hasNestedInstances: boolean;
   readonly endpointField: string;
   readonly metadataField: string;
@@ -30,9 +30,9 @@ export function goNamingLayout({ prefix = "" }: { readonly prefix?: string | und
 }
 
 /**
- * Validates the name of a service or an instance, and returns it.
+ * Validates the name of a service or a service instance for use in an etcd key, and returns it.
  *
- * @throws UsageError for a name that could not be read back from a key
+ * @throws UsageError if the name is empty, or has misplaced slashes or invalid characters
  */
 export function checkName(what: "service" | "instance", name: unknown, mayHaveSlashes = true): string {
   const invalid = (rule: string): Error => new UsageError(`${what} ${rule}, got ${JSON.stringify(name)}`);

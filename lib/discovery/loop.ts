@@ -6,22 +6,19 @@ export interface ReadyOptions {
   /** Cancels the wait, which rejects with the signal's reason. @default - none */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Longest time to wait.
+   * How long `ready()` waits for a service registration or discovery to become ready before it rejects.
    *
    * @default - as long as it takes
    */
   readonly timeoutMs?: number | undefined;
 }
 
-/**
- * A background loop that repeats an async step, such as renewing a lease, and retries failures with backoff. Callers
- * can wait until a step has made a condition true.
- */
+/** A background loop that repeats an async step, such as renewing a lease, and retries failures with backoff. */
 export class Loop {
   private readonly stopping = new AbortController();
   /** A signal that is aborted by `stop()`. */
   readonly signal: AbortSignal = this.stopping.signal;
-  /** Why the last step failed; `undefined` if it succeeded. */
+  /** The error of the loop's last iteration; `undefined` if it succeeded, or if none has finished yet. */
   problem: EndpointProblem | undefined;
   private resting = new AbortController();
   private readonly waiters = new Set<(error?: Error) => void>();
@@ -47,7 +44,7 @@ export class Loop {
     }
   }
 
-  /** Starts the next step now, or as soon as the current one has ended. */
+  /** Skips the pause, so that the loop's next iteration starts now, or as soon as the current one has ended. */
   wake(): void {
     this.resting.abort();
   }

@@ -9,9 +9,9 @@ import { checkName, type Layout } from "./layouts";
 export interface RegisterOptions {
   /** Name of the service, e.g. `user-srv/login`. */
   readonly service: string;
-  /** Unique name within the service. @default - host name, process ID and a random part */
+  /** Name of the service instance, unique within its service. @default - host name, process ID and a random part */
   readonly instance?: string | undefined;
-  /** Address for clients, in any format. Addresses that are only for listening, like `0.0.0.0:8080`, are refused. */
+  /** Address at which clients reach the service, in any format. Wildcard addresses like `0.0.0.0:8080` are refused. */
   readonly endpoint: string;
   /** Custom data to publish with the service instance: a small object that can be converted to JSON. @default {} */
   readonly metadata?: object | undefined;
@@ -24,12 +24,16 @@ const MIN_TTL_SECONDS = 5;
 /** Longest TTL, set by the limit of Node's timers: https://nodejs.org/api/timers.html#settimeoutcallback-delay-args */
 const MAX_TTL_SECONDS = Math.floor((2 ** 31 - 1) / 1000);
 /**
- * Wildcard hosts that mean "listen on all addresses", to which no client can connect. IP addresses are in the form that
- * `URL` normalizes them to; `*` and `+` are used by servers in other languages.
+ * Wildcard hosts that mean "listen on all addresses", which a service must not publish as its endpoint. `*` and `+` are
+ * included because some non-Node servers use them.
  */
 const UNSPECIFIED_HOSTS = ["0.0.0.0", "[::]", "[::ffff:0:0]", "", "*", "+"];
 
-/** Validates the options, and adds the defaults. @throws UsageError naming every invalid option */
+/**
+ * Validates the options for registering a service instance, and returns them with defaults filled in.
+ *
+ * @throws UsageError naming every invalid option
+ */
 export function checkOptions(options: RegisterOptions, layout: Layout) {
   // The name has a random part, because containers often have the same host name and process ID.
   const { instance = `${hostname()}-${process.pid}-${randomBytes(4).toString("hex")}` } = options;
@@ -63,6 +67,7 @@ function checkEndpoint(endpoint: unknown): string {
   // Without brackets, the end of an IPv6 address looks like a port.
   const [, host = authority, port] = (isIPv6(authority) ? null : /^(.*):(\d+)$/.exec(authority)) ?? [];
   const url = isIPv6(host) ? `http://[${host}]` : `http://${host}`;
+  // `URL` normalizes IP addresses to the form that the list uses.
   if (UNSPECIFIED_HOSTS.includes(URL.canParse(url) ? new URL(url).hostname : host)) {
     throw invalid("is an address to listen on: use the address or name at which clients reach this machine");
   }

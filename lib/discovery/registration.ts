@@ -7,18 +7,20 @@ import { emitSafely, Loop, type ReadyOptions } from "./loop";
 import { checkOptions, type RegisterOptions } from "./register-options";
 
 /**
- * The state of a registration:
- * - `registering`: not listed yet
- * - `registered`: listed, and confirmed by a quorum within the TTL
- * - `recovering`: lost or no longer confirmed, and being registered again
+ * The state of a service instance's registration in etcd:
+ * - `registering`: the key is not written yet
+ * - `registered`: the key exists, and etcd has confirmed it within the lease's TTL
+ * - `recovering`: the key is lost or no longer confirmed, and is being registered again
  * - `replaced`: ended, because another process has registered under the same name
- * - `withdrawn`: closed
+ * - `withdrawn`: ended by `close()`
  */
 export type RegistrationState = "registering" | "registered" | "recovering" | "replaced" | "withdrawn";
 
 /** Events that a {@link Registration} emits while it keeps a service instance registered in etcd. */
 export interface RegistrationEvents {
-  /** The state has changed. `recovering` has a reason, e.g. `its key was deleted`. */
+  /**
+   * The registration's state has changed. For the state `recovering`, `reason` says why, e.g. `its key was deleted`.
+   */
   state: [{ readonly state: RegistrationState; readonly reason: string | undefined }];
   /** A request to register the service instance or to renew its lease failed. It is retried automatically. */
   problem: [EndpointProblem];
@@ -32,7 +34,7 @@ type Entry = ReturnType<typeof checkOptions> & { readonly version: number };
  * the lease again if they are lost.
  */
 export class Registration extends EventEmitter<RegistrationEvents> {
-  /** The key in etcd. */
+  /** The service instance's key in etcd, e.g. `/micro/shop/web-1`. */
   readonly key: string;
   private readonly loop = new Loop();
   private readonly everyMs: number;
@@ -49,7 +51,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   private expiry: NodeJS.Timeout | undefined;
   private revoking: Promise<boolean> | undefined;
 
-  /** Starts to register the instance. @internal Applications use `ServiceRegistry`. */
+  /** Starts to register the service instance in etcd. @internal Applications use `ServiceRegistry`. */
   constructor(
     private readonly context: RegistryContext,
     options: RegisterOptions,
@@ -101,7 +103,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     return { isConfirmed };
   }
 
-  /** Renews the lease, reads the key, and writes it if it is missing or different. */
+  /** Renews the lease, and writes the service instance's key to etcd if it is missing or out of date. */
   private async step(): Promise<void> {
     const entry = this.wanted;
     const expiresAt = performance.now() + entry.ttlSeconds * 1000;
@@ -147,19 +149,18 @@ export class Registration extends EventEmitter<RegistrationEvents> {
     return ID;
   }
 
-  /**
-   * Whether a different process has taken over this instance's key: the key has a foreign lease, and is newer than our
-   * last write. An older key does not count, because restoring a backup can bring back that of a previous process.
-   */
+  /** Whether a different process has overwritten this registration's etcd key, using its own lease. */
   private isSuccessor({ leaseId, modRevision }: KeyValue): boolean {
     const isForeign = leaseId !== "0" && !this.leaseIds.includes(leaseId);
+    // An older key does not count, because restoring a backup can bring back the key of a previous process.
     return isForeign && this.written !== undefined && modRevision > this.written.modRevision;
   }
 
   /**
    * Writes the service instance's key to etcd with compare-and-swap, unless it already has this value and lease.
    *
-   * @returns the key's mod revision; `undefined` if the key has changed since it was read as `found`
+   * @param found the key as it was last read; `undefined` if it did not exist
+   * @returns the key's mod revision; `undefined` if the key has changed since that read
    */
   private async write(entry: Entry, lease: string, found: KeyValue | undefined): Promise<bigint | undefined> {
     const { fixedFields, endpointField, metadataField } = this.context.layout;
@@ -178,11 +179,11 @@ export class Registration extends EventEmitter<RegistrationEvents> {
 
   /**
    * Ends the registration: stops the renewals, revokes the lease, and returns whether etcd confirmed the revocation.
-   * Revoking deletes the key unless a different process has taken it over, and makes our writes still in flight fail.
    */
   private end(reason: Error): Promise<boolean> {
     this.loop.stop(reason);
     clearTimeout(this.expiry);
+    // Revoking deletes the key unless a different process has taken it over. It also makes pending writes fail.
     this.revoking ??= Promise.all(this.leaseIds.slice(0, 2).map((id) => this.revoke(id)))
       .then((results) => results.every(Boolean))
       .finally(() => this.context.open.delete(this));

@@ -9,7 +9,7 @@ import { Registration } from "./registration";
 
 /** Options of a `ServiceRegistry`: how to connect to etcd, and in which format service instances are stored. */
 export interface RegistryOptions extends Omit<ClusterClientOptions, "callTimeoutMs"> {
-  /** Format of the keys and values. @default microLayout() */
+  /** Format of the etcd keys and values that store the service instances. @default microLayout() */
   readonly layout?: Layout | undefined;
   /** Timeout of one request to one member. A whole number. @default 2000 */
   readonly callTimeoutMs?: number | undefined;

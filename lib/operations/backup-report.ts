@@ -7,12 +7,12 @@ import { definitionOf } from "../project/definition-file";
 import { deployedOn, targetOf } from "../targets";
 import type { VerifyOptions } from "../verification";
 
-/** Time limit for reading the backups. A network share that hangs must not stop `verify`. */
+/** Time limit for reading the backups, so that a hung network share cannot block `verify`. */
 const TIMEOUT_MS = 60_000;
 
 /**
- * Returns the function with which `verify` reads the backups of a deployed cluster, or undefined to skip them. The
- * function caches its result, so `--wait` reads them only once.
+ * Returns a function that reads the status of a cluster's backups for `verify`, or undefined to skip that check. The
+ * function caches its result, so that the retries of `verify --wait` do not read the backups again.
  */
 export function backupsToVerify(
   options: ConnectionOptions,

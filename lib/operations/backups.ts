@@ -45,16 +45,15 @@ export interface BackupOptions extends Pick<
   /** Selects the latest backup up to this time, e.g. `2026-12-25T14:05`; UTC unless it has an offset. */
   readonly at?: string | undefined;
   /**
-   * For a cluster deployed over SSH, where backups are stored on each machine: the machine to read the backup from.
-   * @default - any, if the copies agree
+   * The machine to read the backup from. Only for clusters deployed over SSH, where each machine stores backups.
+   * @default - any machine that has the backup, if all copies agree
    */
   readonly machine?: string | undefined;
 }
 
 interface DrillOptions extends BackupOptions {
   /**
-   * Never download the etcd binary for the test restore as a Debian or Ubuntu package, even if that is the only source.
-   * Applies to clusters over SSH and on AWS.
+   * Do not fall back to downloading Debian's or Ubuntu's etcd package for the test restore. Ignored for local clusters.
    * @default false
    */
   readonly withoutPackage?: boolean;
@@ -68,16 +67,19 @@ export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "loc
    */
   readonly from?: string | readonly string[] | undefined;
   /**
-   * Start a new restore, even if the previous one is unfinished or has already restored the same backup.
+   * Restore from scratch, even if an earlier restore of the same backup is half done or finished.
    * @default false
    */
   readonly startOver?: boolean | undefined;
   /**
-   * Skip the pre-restore backup of the current data. That data stays in the members' old data directories.
+   * Do not back up the current data before the restore. The members' old data directories are still kept.
    * @default false
    */
   readonly withoutUndo?: boolean | undefined;
-  /** How long to wait for the restored members. @default - 10m, or 2m locally, plus 2m per GB of data */
+  /**
+   * How long to wait for the restored members.
+   * @default - 10m (2m for a local cluster), plus 2m per GB of data
+   */
   readonly timeout?: string | undefined;
 }
 
@@ -170,8 +172,8 @@ export interface TakeOptions extends BackupOptions {
 /**
  * Takes a backup now, and checks it.
  *
- * @returns normally one backup. If the members' data has diverged and no majority agrees, one backup per variant.
- * @throws {ExternalError} if no member responds, or none has a quorum
+ * @returns normally one backup. If the members' data differs and no majority agrees, one backup per distinct copy.
+ * @throws {ExternalError} if no member responds, or if the quorum is lost (unless `withoutQuorum` is set)
  */
 export async function backup(options: TakeOptions, io: Io): Promise<Backup[]> {
   const cluster = await loadCluster(options);
@@ -285,10 +287,10 @@ export async function drillBackup(
 export interface RestoreResult extends Restore, Pick<UpResult, "verification" | "nextSteps"> {}
 
 /**
- * Replaces the data of all members with a backup, or continues an interrupted restore. The old data directories are
- * kept. Then verifies the cluster, unless the restored users and roles deny the caller access.
+ * Restores all members from a backup, or continues an interrupted restore, and then verifies the cluster. The members'
+ * old data directories are kept.
  *
- * @returns details of the restore, including the name of the pre-restore backup
+ * @returns details of the restore. `verification` is missing if the restored cluster denies the caller access.
  * @throws {UsageError} if the backup does not exist, does not fit the cluster or is already restored, or if the user
  * declines the confirmation prompt
  * @throws {ExternalError} if the cluster is locked, or a step fails
@@ -317,8 +319,8 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
 /**
  * Does a dry run of {@link restore}: checks the machines and the backup, and downloads etcd. Changes no member.
  *
- * @throws {UsageError | ExternalError} if a restore would be refused. Over SSH, a conflict with an etcd that is already
- * on a machine is only a warning.
+ * @throws {UsageError | ExternalError} if a restore would be refused. As an exception, a conflicting etcd installation
+ * on an SSH machine causes only a warning.
  */
 export function rehearseRestore(options: RestoreOptions, io: Io): Promise<void> {
   return withRestore("read", options, io, dryRunRestore);

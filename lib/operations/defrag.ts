@@ -10,7 +10,8 @@ export interface DefragOptions extends ConnectionOptions, Pick<ClusterOptions, "
   /** How long to wait for a healthy cluster before each member is defragmented. @default "60s" */
   readonly timeout?: string | undefined;
   /**
-   * Allows defragmenting a cluster of one or two members, which is down meanwhile. Always allowed for local clusters.
+   * Allows defragmenting a cluster of one or two members, although that causes an outage. A local cluster does not need
+   * this option.
    *
    * @default false
    */
@@ -20,8 +21,7 @@ export interface DefragOptions extends ConnectionOptions, Pick<ClusterOptions, "
 const DEFAULT_TIMEOUT_MS = 60_000;
 
 /**
- * Defragments the members one at a time, the leader last. Holds the lock against concurrent changes to the cluster,
- * except with explicit endpoints, or with `outputsFile` outside of AWS.
+ * Defragments the members one at a time, the leader last.
  *
  * @returns one result per member, in the order in which they were defragmented or skipped
  * @throws {UsageError} if the cluster would be down, without `allowDowntime`
@@ -33,6 +33,7 @@ export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMemb
     const allowDowntime =
       options.allowDowntime === true || (deployed !== undefined && !TRAITS[deployed.target].asks);
     const run = () => defragment(client, connection, { ...io, timeoutMs, allowDowntime });
+    // The cluster is locked meanwhile, except with explicit endpoints, or with `outputsFile` outside of AWS.
     if (deployed === undefined) return run();
 
     const open = { ...options, user: connection.user, timeoutMs, deployed };

@@ -11,7 +11,7 @@ import { openOptions, type ClusterOptions } from "./options";
 import { trackChanges } from "./track-changes";
 
 export interface DownOptions extends Omit<ClusterOptions, "timeout"> {
-  /** Delete the data of the members. On AWS, it is always deleted. @default false */
+  /** Whether `down` also deletes the members' data. On AWS, the data is always deleted. @default false */
   readonly deleteData?: boolean | undefined;
   /** Delete the cluster's backups. @default false */
   readonly deleteBackups?: boolean | undefined;

@@ -130,7 +130,7 @@ const isDenied = (errors: string): boolean => errors.includes("etcdserver: permi
 /**
  * Finds or downloads etcdctl or etcdutl for the cluster's etcd release.
  *
- * @param options the options that select the cluster. @default - no cluster, so any release is accepted
+ * @param options selects the cluster; if undefined, a program of any etcd release is accepted
  */
 async function findProgram(
   program: "etcdctl" | "etcdutl",
@@ -162,7 +162,7 @@ async function releaseOf(
   return { release, sha256, downloadBaseUrl, hasDefinition: true, ...installedEtcd(cluster) };
 }
 
-/** etcdctl's global flags whose value is the next argument. */
+/** Matches etcdctl flags that are followed by a value, such as `-w` in `-w json`. */
 const TAKES_VALUE = /^(-w|--(write-out|password|auth-jwt-token|\w+-timeout|keepalive-time|max-\w+-bytes))$/;
 
 /**
@@ -179,10 +179,7 @@ function splitArguments(args: readonly string[]): { flags: readonly string[]; wo
   };
 }
 
-/**
- * Throws for unsupported or dangerous etcdctl flags. `del "" --prefix` deletes all keys, so it requires `--all-keys`:
- * the empty key may come from an unset shell variable.
- */
+/** Throws if an etcdctl command has unsupported or dangerous flags, e.g. `del "" --prefix`, which deletes all keys. */
 function checkFlags(
   flags: readonly string[],
   words: readonly string[],
@@ -200,6 +197,7 @@ function checkFlags(
   const [subcommand, key] = words;
   if (allKeys && subcommand !== "del") throw new UsageError("--all-keys can only be used with `del`");
   const range = flags.find((flag) => /^--(prefix|from-key)(=(1|t|true))?$/i.test(flag));
+  // The empty key may come from an unset shell variable.
   if (subcommand === "del" && key === "" && range !== undefined && !allKeys) {
     throw new UsageError(`the key is empty: with ${range}, this deletes all keys`, {
       remedy: "if you want to delete all keys, add --all-keys directly after the word etcdctl",

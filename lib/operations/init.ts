@@ -33,8 +33,8 @@ const IGNORED = [
 /** The npm package that the `cdktf` CLI uses to run Terraform in a pseudo-terminal. */
 const NODE_PTY = "@cdktf/node-pty-prebuilt-multiarch";
 /**
- * Name of the package folder that `init` copies from `templates/` into a new project. The package replaces
- * {@link NODE_PTY}, so that an interrupted `cdktf deploy` waits for Terraform to exit; see its index.js.
+ * Name of a small npm package that makes an interrupted `cdktf deploy` wait for Terraform to exit. `init` copies it
+ * from `templates/` into new CDKTF projects, as a replacement for {@link NODE_PTY}.
  */
 const SHIM = "wait-for-terraform";
 
@@ -43,8 +43,8 @@ export interface NewProject {
   /** Recommended ignore patterns, such as `pki/`, that are missing from the project's existing .gitignore. */
   readonly notIgnored: readonly string[];
   /**
-   * Path of the node_modules folder that contains cdktf-etcd once the `setup` commands have run. Undefined if the
-   * project runs cdktf-etcd from PATH.
+   * Path of the node_modules folder in which cdktf-etcd is or will be installed. Undefined if the project runs
+   * cdktf-etcd from PATH.
    */
   readonly modules: string | undefined;
   /** Shell commands that must run before the first deploy. */
@@ -123,24 +123,24 @@ function refuseDifferent(file: string, isOurs: (text: string) => boolean): void 
   }
 }
 
-/**
- * Returns the nearest node_modules, in `folder` or above it, in which the `cdktf-etcd` command is installed. If there
- * is none, `npx cdktf-etcd` would try to download the package from the npm registry.
- */
+/** Returns the nearest node_modules, in `folder` or above it, in which the `cdktf-etcd` command is installed. */
 function findModules(folder: string): string | undefined {
   const modules = join(folder, "node_modules");
   const parent = join(folder, "..");
+  // Without this file, `npx cdktf-etcd` would try to download the package from the npm registry.
   if (existsSync(join(modules, ".bin", "cdktf-etcd"))) return modules;
   return resolve(parent) === resolve(folder) ? undefined : findModules(parent);
 }
 
 /**
- * Returns the npm commands that install CDKTF, and cdktf-etcd too if the project lacks it. Both must be in the same
- * node_modules.
+ * Returns the npm commands that install CDKTF and, if it is missing, cdktf-etcd.
+ *
+ * @param installed the node_modules folder that already contains cdktf-etcd, if any
  */
 function installCommands(installed: string | undefined): string[] {
   const { version, peerDependencies } = packageManifest();
   const peers = Object.entries(peerDependencies).map(([name, range]) => `'${name}@${range}'`);
+  // Both packages must be in the same node_modules.
   const root = dirname(installed ?? "node_modules");
   const npm = root === "." ? "npm" : `npm --prefix ${root}`;
   const override = [

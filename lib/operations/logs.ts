@@ -33,8 +33,8 @@ const LAST_LINES = 100;
 const MAX_LINE_LENGTH = 16 * 1024;
 
 /**
- * Yields the members' logs as readable lines: member by member, or interleaved with `follow`. On AWS, yields commands
- * for reading the logs instead. The lines are untrusted input, so print them with `printLine`.
+ * Yields the members' log lines, or on AWS the shell commands for reading them. Log lines are untrusted input, so print
+ * them with `printLine`.
  *
  * @throws {UsageError} if the member or the time is invalid
  * @throws {ExternalError} if no log can be read. If only some logs fail, `onWarning` gets their errors.
@@ -91,10 +91,7 @@ async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
   if (rest !== "") yield rest;
 }
 
-/**
- * Converts a line of etcd's JSON log to readable text, and extracts its time (NaN if it has none). A line that is not
- * JSON keeps its message.
- */
+/** Converts a line of etcd's log to readable text and a timestamp (NaN if it has none). */
 function formatLine(raw: string): Line {
   // The prefix of `journalctl --output=short-unix --no-hostname`.
   const [, seconds, text = raw] = /^(\d{10}\.\d+) \S+: (.*)$/s.exec(raw) ?? [];

@@ -94,6 +94,7 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
   });
 
   await run("backup drill", () => drillLatestBackup(options, io));
+  // Certificates that were due at the start should be renewed by now, unless that task has already reported a failure.
   const dueBy = tasks[0]?.outcome === "failed" ? undefined : startedAt;
   await run("verification", () => verify(dueBy, options, io));
   return tasks;
@@ -165,8 +166,8 @@ function renewalSummary(renewed: number, folder: string, installed: readonly str
 }
 
 /**
- * Defragments the members that are fragmented enough for `verify` to warn. Skips the task unless the cluster has at
- * least three voting members, and all members respond and have a leader.
+ * Defragments the members that are fragmented enough for `verify` to warn. To avoid an outage, this only runs on a
+ * healthy cluster with at least three voting members.
  */
 function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
   return withMembers(options, io.signal, async (client, connection): Promise<Result> => {
@@ -199,7 +200,7 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
 
 /**
  * Tests the latest regular backup with a trial restore. If there is no backup, the task is skipped rather than failed,
- * because `verify` reports missing and old backups.
+ * because `verify` already reports that.
  */
 async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
   const { backups } = await listBackups(options, io);
@@ -217,8 +218,7 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
 /**
  * Verifies the cluster, and sorts the findings into problems and warnings.
  *
- * @param dueBy the start of this `maintain` run. A certificate that was due for renewal by then should have been
- * renewed, so it is reported as a problem. Undefined skips this check, if the renewal task has already failed.
+ * @param dueBy certificates that were due for renewal before this time are reported as problems; undefined skips this
  */
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
   const { report, isHealthy } = await verifyCluster(options, io);

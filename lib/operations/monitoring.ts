@@ -13,9 +13,9 @@ import { monitoringFiles, RUNBOOK_FILE, type MonitoredCluster } from "../renderi
 export interface MonitoringOptions extends DefinitionOptions {
   /** Output folder for the generated Prometheus and Grafana files. */
   readonly to: string;
-  /** HOST:PORT of the node_exporter that serves the metrics file that `verify` writes. */
+  /** HOST:PORT of the node_exporter from which Prometheus scrapes the results of `cdktf-etcd verify`. */
   readonly nodeExporter: string;
-  /** URL of the runbook that the alerts link to. @default - the file that this command writes */
+  /** URL of the runbook that the alerts link to. @default - a `file:` URL of the generated runbook */
   readonly runbookUrl?: string | undefined;
 }
 
@@ -27,7 +27,7 @@ export interface Monitoring {
 }
 
 /**
- * Writes the files for Prometheus and Grafana. It does not connect to the cluster.
+ * Writes the Prometheus and Grafana files for monitoring the cluster, without connecting to it.
  *
  * @throws {UsageError} for invalid options, or a definition without `etcd.metricsPort`
  * @throws {ExternalError} if a file cannot be written

@@ -28,7 +28,7 @@ export const timeoutOf = ({ timeout }: ClusterOptions, defaultMs: number): TimeL
 });
 
 /**
- * Converts a command's options to those of `DeploymentTarget.open`, by parsing `--user` and `--timeout`.
+ * Returns the options for connecting to the cluster's machines: `options`, with `user` and `timeout` parsed.
  *
  * @throws {UsageError} if an option is invalid; the signal's reason if it is aborted
  */

@@ -20,10 +20,7 @@ import type { Verification } from "./verify";
 
 export interface RotationResult {
   readonly step: 1 | 2 | 3;
-  /**
-   * Result of verifying the cluster after this CA rotation step was deployed. If it is unhealthy, the step is
-   * unfinished.
-   */
+  /** Result of the health checks after this CA rotation step. If the cluster is unhealthy, the step must be rerun. */
   readonly verification: Verification | undefined;
   /**
    * Instructions for the user after this CA rotation step, e.g. to distribute the new CA. Undefined if the step is
@@ -74,8 +71,8 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
 interface LockedCluster extends Pick<ChangeContext, "deployment" | "onChange"> {
   readonly cluster: Cluster;
   /**
-   * Whether a dry run of `up` finds members to change. If so, a CA rotation must not advance, because members that have
-   * missed a step could no longer connect. Throws if `up` would refuse to run.
+   * Whether any member still needs a change, such as a restart, according to a dry run of `up`. Throws if `up` would
+   * refuse to run.
    */
   readonly hasPendingMembers: () => Promise<boolean>;
   readonly deploy: () => Promise<Verification | undefined>;
@@ -97,6 +94,7 @@ async function rotate(
   // Problems must show before the files are written. A plan needs valid certificates.
   const canPlan = !isExpired && rotation?.isWritten !== false;
   if (!canPlan) await deployment.preflight();
+  // The rotation must not advance while a member has missed a step, because that member could no longer connect.
   const isPending = !canPlan || (await hasPendingMembers());
   const isUnfinished = !isExpired && rotation !== undefined && (isPending || rotation.step !== done);
   const newStep = isExpired ? STEP.removeOld : nextStep(rotation);
@@ -128,7 +126,10 @@ async function rotate(
   return { step, verification, next };
 }
 
-/** Whether a CA rotation has replaced the old CAs in one step instead of three, as it does after a CA has expired. */
+/**
+ * Whether a CA rotation went straight to its third and last step, skipping the steps in which both the old and the new
+ * CAs are trusted. This happens after a CA has expired.
+ */
 function hasSkippedSteps({ step, newCas }: Rotation, { layout: { previousCasFile } }: Pki): boolean {
   if (step !== STEP.removeOld || !existsSync(previousCasFile)) return false;
   return !readFileSync(previousCasFile, "utf8").includes(newCas.peer.toString());

@@ -77,7 +77,7 @@ function takeOverSignals(listener: (name: NodeJS.Signals) => void): () => void {
 }
 
 /**
- * Whether stdin, stdout or stderr is a terminal. If so, child processes get SIGINT and SIGQUIT directly from it.
+ * Whether stdin, stdout or stderr is a terminal, which sends SIGINT and SIGQUIT directly to child processes.
  *
  * @see https://pubs.opengroup.org/onlinepubs/9799919799/basedefs/V1_chap11.html#tag_11_01_09
  */

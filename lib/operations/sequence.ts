@@ -55,6 +55,7 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   }
 
   if (needsConsent(plan, cluster)) await io.ask(applyQuestion(cluster));
+  // Checking a large database pauses client requests, so it is only done after the user has confirmed the plan.
   plan = await withComparedData(plan, context);
 
   // From here on, an error no longer ends with "nothing was changed".
@@ -89,9 +90,8 @@ export async function planChange(context: ChangeContext, known?: DataFindings): 
 }
 
 /**
- * Checks the members' data for corruption if planning has skipped that, and returns the updated plan. Checking a large
- * database pauses client requests, so it waits until the user has confirmed the plan. If data is corrupt, prints a new
- * plan that includes the repair, and asks for confirmation again.
+ * Checks the members' data for corruption, unless planning already did. If data is corrupt, prints and returns a new
+ * plan that includes the repair, asking for confirmation if needed.
  */
 async function withComparedData(plan: ChangePlan, context: ChangeContext): Promise<ChangePlan> {
   const { cluster, options, io } = context;

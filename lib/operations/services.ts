@@ -58,12 +58,10 @@ export async function followServices(
   signal: AbortSignal,
 ): Promise<Snapshot> {
   let problem: EndpointProblem | undefined;
-  /**
-   * The kinds of errors already shown during the current outage of the watch. Retries can alternate between members
-   * that fail in different ways, so remembering only the last kind would repeat messages.
-   */
+  /** The kinds of errors already shown during the current outage of the watch, so that each is shown only once. */
   const shown = new Set<ProblemKind | undefined>();
   const showStale = (snapshot: Snapshot): void => {
+    // Remembering only the last kind is not enough: retries can alternate between members that fail in different ways.
     if (shown.has(problem?.kind)) return;
     shown.add(problem?.kind);
     show({ type: "stale", snapshot, reason: staleReason(problem) });
@@ -90,10 +88,7 @@ export async function followServices(
   return discovery.snapshot;
 }
 
-/**
- * Kinds of errors that come from a member's response, and so must not be described as "no member responds".
- * Authentication and permission errors are checked separately.
- */
+/** Kinds of errors which mean that a member is reachable, but the cluster is unhealthy. */
 const REPORTED_BY_MEMBERS: readonly ProblemKind[] = ["no-leader", "no-quorum", "corrupt"];
 
 export function staleReason(problem: EndpointProblem | undefined): string {

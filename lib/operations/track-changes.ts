@@ -5,14 +5,15 @@ import type { Progress } from "../common/print";
 import { ensureCertificates } from "../project/certificates";
 
 /**
- * Callback with which a command records that it is about to change the certificates or the cluster, so that a later
- * error can say what was changed. Returns a function that undoes the call, in case nothing changed after all.
+ * Callback that marks the certificates or the cluster as modified, so that a later error can tell the user.
+ *
+ * @returns a function that removes the mark, for when nothing was modified after all
  */
 export type OnChange = (what: Exclude<Changed, "nothing">) => () => void;
 
 /**
- * Runs `command`, which reports what it modifies through `onChange`. If it throws, sets `error.changed` to `nothing`,
- * `certificates` or `cluster`, so that the user learns what was modified before the failure.
+ * Runs `command`. If it throws a `CdktfEtcdError`, sets `error.changed` to what the command had reported as modified
+ * through `onChange`: `nothing`, `certificates` or `cluster`.
  */
 export async function trackChanges<T>(command: (onChange: OnChange) => Promise<T>): Promise<T> {
   let changed: Changed = "nothing";

@@ -63,7 +63,8 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
 }
 
 /**
- * Restarts members, and verifies the cluster. Uses the same sequence as {@link up}, but changes no infrastructure.
+ * Restarts the selected members, applies pending member changes, and verifies the cluster. On AWS, a restart replaces
+ * the member's EC2 instance.
  *
  * @throws {UsageError} if a member does not exist, or other changes have to be deployed first
  */

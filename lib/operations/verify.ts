@@ -33,7 +33,7 @@ export interface Verification {
   readonly outputs?: ClusterOutputs | undefined;
   /** Members that were not checked, because they are still joining. */
   readonly joining: readonly ExpectedMember[];
-  /** Names of the members whose EC2 instances still run with old settings. `roll` replaces these instances. */
+  /** Names of the members whose EC2 instances `roll` must replace to apply a changed definition. */
   readonly outdated: readonly string[];
   /**
    * Earliest expiry date of the certificates in use. Only set after a deploy, and if a member's server certificate
@@ -57,11 +57,15 @@ export interface VerifyProgress extends Progress {
 
 export interface VerifyClusterOptions
   extends ConnectionOptions, Pick<VerifyOptions, "checks" | "skip" | "strict"> {
-  /** How long to retry until the cluster is healthy. @default - the checks run once */
+  /**
+   * How long to retry until the cluster is healthy. `"default"` means 1 minute, or 10 minutes for a cluster in a
+   * private network.
+   * @default - the checks run once
+   */
   readonly waitMs?: number | "default" | undefined;
   /**
-   * Whether Terraform runs this verification at the end of an apply. If so, the checks tolerate what only `roll` can
-   * finish: promoting new members, and applying `auth` or a new etcd release.
+   * Whether this verification runs at the end of `terraform apply`. If so, changes that are left for a later `roll`,
+   * such as promoting new members, do not count as failures.
    */
   readonly postDeploy?: boolean | undefined;
 }
@@ -74,8 +78,8 @@ export const DEFAULT_WAIT_MS = 60_000;
  */
 const DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS = 600_000;
 /**
- * How long to wait for any response before the cluster counts as unreachable. Until an instance responds, a booting
- * machine and a firewall look the same. Amazon Linux 2023 boots in less than a minute.
+ * How long to wait for a first response before the cluster counts as unreachable. This allows for EC2 instances that
+ * are still booting, which takes under a minute with Amazon Linux 2023.
  */
 const UNREACHABLE_AFTER_MS = 90_000;
 
@@ -150,8 +154,8 @@ async function notVerifiedError(reason: string, accessAdvice: string, options: C
 }
 
 /**
- * Returns the report with the expiry dates of the CA and client certificates in `pki/` added, except after a deploy.
- * Members' certificates are not read from `pki/`, because the report has those that the members actually serve.
+ * Adds the expiry dates of the CA and client certificates in `pki/` to a verification report. Adds nothing if the
+ * verification is part of a deploy.
  */
 async function withPkiCertificates(
   report: VerificationReport,
@@ -164,6 +168,7 @@ async function withPkiCertificates(
 
   const { listCertificates } = await import("../pki/inventory.js");
   const listed = listCertificates(cluster).flatMap(({ purpose, owner, certificate }) => {
+    // The report already has the certificates that the members actually serve.
     const isOfMember = purpose === "server" || purpose === "peer" || purpose === "gateway";
     if (certificate === undefined || isOfMember) return [];
     return { purpose, owner, expiresAt: certificate.notAfter, renewAt: certificate.renewAt };
@@ -172,9 +177,8 @@ async function withPkiCertificates(
 }
 
 /**
- * Returns the connection with learners and not yet added members marked as joining, so that the health checks skip
- * them. On AWS, Terraform creates the instances of new members, but does not promote them. Marks none if no member
- * responds, as at the first deploy.
+ * Returns connection options that make the health checks skip members that are not voters yet. Only applies on AWS,
+ * where Terraform creates new members but does not promote them.
  */
 async function withoutJoiningMembers(connection: ClusterConnection): Promise<ClusterConnection> {
   const { expectation, signal } = connection;
@@ -187,6 +191,7 @@ async function withoutJoiningMembers(connection: ClusterConnection): Promise<Clu
   const members = expectation.members.filter(({ name, peerUrls }) =>
     voters.some((voter) => voter.name === name || voter.peerUrls.some((url) => peerUrls.includes(url))),
   );
+  // If no member responds, as at the first deploy, none is skipped.
   if (members.length === 0) return connection;
 
   const joining = expectation.members.filter((member) => !members.includes(member));
@@ -221,6 +226,7 @@ async function runChecks(
       ...all,
       signal,
       timeoutMs,
+      // Until an EC2 instance responds, a booting machine and a firewall look the same.
       // Session Manager does not depend on the network of this machine.
       unreachableAfterMs: connection.connectTo === undefined ? UNREACHABLE_AFTER_MS : undefined,
       onProgress: display?.onProgress,

@@ -1,8 +1,8 @@
 import { commandFor } from "../common/advice";
 
 /**
- * Advice for a private key that is missing, or does not match its certificate. The likely cause is that a teammate has
- * renewed the certificate and key in their own copy of `pki/`.
+ * Advice for errors about missing or mismatched keys and certificates: get the latest `pki/` folder, because a teammate
+ * may have renewed them.
  */
 export const UPDATE_PKI =
   'pki/ may be out of date: get the latest copy (see "Teams and CI" in docs/certificates.md)';
@@ -11,7 +11,7 @@ export const UPDATE_PKI =
 export interface PkiAdvice {
   readonly init: string;
   readonly rotate: string;
-  /** Advice to replace CAs that have expired. */
+  /** The advice to show if a CA has expired. It explains how to replace the CAs. */
   readonly replaceExpired: string;
   /** Returns advice to renew the certificates of a member, the operator or an application. */
   readonly renew: (name: string) => string;

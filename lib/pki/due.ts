@@ -8,9 +8,8 @@ import { authoritiesOf, type ListedCertificate } from "./inventory";
 import { clientPlan, memberPlans, type LeafPlan, type Pki } from "./plan";
 
 /**
- * Returns the certificates of these members and of the operator that are due for renewal. Each result copies its SANs
- * and lifetime from the existing certificate, so that a renewal does not apply undeployed edits of the definition.
- * Skips certificates that the cluster's CA has not signed, because their SANs cannot be trusted.
+ * Finds the certificates of `members` and the operator that are due for renewal, and returns the specifications for
+ * reissuing them.
  */
 export function dueLeaves(pki: Pki, members: readonly string[]): LeafPlan[] {
   const { layout, now } = pki;
@@ -19,8 +18,10 @@ export function dueLeaves(pki: Pki, members: readonly string[]): LeafPlan[] {
   return [...leaves, clientPlan(layout, OPERATOR)].flatMap((leaf) => {
     const authority = authorities[leaf.plane];
     const { certificate } = examineLeaf(leaf, authority, pki);
+    // The SANs of a certificate that the cluster's CA has not signed cannot be trusted.
     if (!certificate || !isSignedByAny([certificate], authority.trusted)) return [];
     const isDue = expiresSoon(certificate, now) && !expiresWithItsCa(certificate, authority);
+    // The SANs and lifetime are kept, so that a renewal does not apply undeployed edits of the definition.
     return isDue ? { ...leaf, names: namesOf(certificate), lifetimeMs: lifetimeOf(certificate) } : [];
   });
 }

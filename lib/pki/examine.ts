@@ -27,7 +27,7 @@ export interface Authority {
   /** The CA certificate and private key for signing. Undefined if the key is missing, unusable or does not match. */
   readonly signer: Signer | undefined;
   readonly problems: readonly FileProblem[];
-  /** Why the CA's private key cannot be used, if so. A missing key only matters when a certificate has to be signed. */
+  /** The problem with the CA's private key file, if any, e.g. that it is missing or encrypted. */
   readonly keyProblem: FileProblem | undefined;
 }
 
@@ -49,6 +49,7 @@ export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: Pki):
   const certificate = signing ?? trusted[0];
 
   const problems = tlsProblems({ ca });
+  // A missing key only matters when a certificate has to be signed.
   if (keyProblem?.kind === "unreadable" || keyProblem?.kind === "unusable") problems.push(keyProblem);
   if (isPemFile(ca) && certificate !== undefined) {
     if (!certificate.ca || !certificate.checkIssued(certificate)) {
@@ -99,10 +100,7 @@ export function droppedNames({ plan, certificate }: Leaf): string[] {
   return namesOf(certificate).filter((name) => !planned.includes(name));
 }
 
-/**
- * Returns `leaf` with a problem added if it is an otherwise valid server certificate with SANs that are no longer in
- * the definition. The problem causes it to be reissued.
- */
+/** Marks a server certificate for reissue, by adding a problem, if it has SANs that the definition no longer lists. */
 export function withRemovedNames(leaf: Leaf): Leaf {
   if (droppedNames(leaf).length === 0 || leaf.problems.length > 0) return leaf;
   const fault = "has names that are not in the definition";
@@ -110,11 +108,12 @@ export function withRemovedNames(leaf: Leaf): Leaf {
 }
 
 /**
- * Returns `leaf` with a problem added if its lifetime differs from `tls.lifetime`, so that it is reissued. Adds none
- * without the CA key: the certificate could not be reissued, and is still valid.
+ * Returns `leaf` with an added problem if the certificate's lifetime differs from `tls.lifetime`, so that it gets
+ * reissued. Returns `leaf` unchanged if it already has a problem, or if reissuing cannot fix the lifetime.
  */
 export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs }: Pki): Leaf {
   const { plan, certificate, problems } = leaf;
+  // Without the CA key, the certificate cannot be reissued, so a valid one is kept.
   if (!certificate || !authority.signer || problems.length > 0) return leaf;
 
   const actualMs = lifetimeOf(certificate);

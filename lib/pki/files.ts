@@ -84,8 +84,8 @@ export function finishAuthority({ certFile, keyFile }: KeyPairFiles): void {
 }
 
 /**
- * Replaces a certificate and its key. The key is written first: after an interruption, the two do not match, so the
- * next run issues them again.
+ * Replaces the files of a certificate and its key. The key is written first, so that an interruption leaves a
+ * mismatched pair, which the next run detects and reissues.
  */
 export function replaceLeaf(files: KeyPairFiles, pem: PemPair): void {
   explainErrors(() => makeFolder(dirname(files.keyFile)));

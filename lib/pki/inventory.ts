@@ -44,9 +44,7 @@ export function isAbsent({ problems, keyProblem }: Authority): boolean {
 export const hasExpired = ({ problems }: Authority): boolean =>
   problems.some(({ kind }) => kind === "expired");
 
-/**
- * Returns which CAs (`client`, `peer`) already have a leaf certificate or key on disk. The list can have duplicates.
- */
+/** Returns which CAs are in use: `"client"` or `"peer"` for each non-CA certificate whose file or key exists. */
 export function planesInUse(pki: Pki): Plane[] {
   return allLeaves(pki)
     .filter(({ certFile, keyFile }) => fileExists(certFile, pki) || fileExists(keyFile, pki))
@@ -122,14 +120,15 @@ export interface CertificateFacts {
   readonly daysLeft: number;
   /** Whether the certificate is in the last third of its lifetime, and has at most 30 days left (a CA: 180 days). */
   readonly expiresSoon: boolean;
-  /** The time from which the certificate is due for renewal, and {@link expiresSoon} is true. */
+  /** The time at which the certificate becomes due for renewal. */
   readonly renewAt: Date;
   /** Whether the certificate is valid until its CA expires, so that renewing it would gain no time. True for CAs. */
   readonly endsWithCa: boolean;
 }
 
 /**
- * Lists all certificates that exist or are needed, CAs first.
+ * Lists the CA, member and client certificates of the cluster, in this order, including missing ones.
+ *
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster
  */
 export function listCertificates(cluster: Cluster, options: PkiOptions = {}): ListedCertificate[] {

@@ -48,7 +48,10 @@ export interface PkiStep {
   readonly kind: "created" | "kept" | "reissued" | "restricted";
   /** Path of the certificate, relative to the project. */
   readonly certFile: string;
-  /** Why the certificate was reissued. Undefined if it is new, was kept, or was simply renewed on request. */
+  /**
+   * Why the certificate was reissued, and which SANs it lost. Undefined if it was not reissued, or was renewed on
+   * request with neither a problem nor a lost SAN.
+   */
   readonly reason: string | undefined;
   readonly endsAt: Date;
 }
@@ -63,9 +66,8 @@ export interface PkiWriteOptions extends PkiOptions {
 }
 
 /**
- * Issues the certificates that a cluster needs: both CAs, three certificates for each member, and the
- * operator's client certificate. Valid certificates are kept, and existing CAs are never replaced. It can be repeated
- * after an interruption, and run twice at the same time.
+ * Issues the missing or invalid certificates of the members and the operator, first creating the client and peer CAs if
+ * there are none. Safe to rerun after an interruption, and to run concurrently.
  *
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster
  * @throws {ExternalError} if a CA is incomplete, or its key is needed and missing; nothing was changed in this case
@@ -97,7 +99,7 @@ export function previewPki(cluster: Cluster): PkiChange[] {
 }
 
 export interface IssueRequest {
-  /** Names of members, each of which gets a server, a peer and a gateway certificate. */
+  /** Names of the members to issue certificates for. Each gets three: server, peer, and one for its HTTP gateway. */
   readonly members?: readonly string[] | undefined;
   /** Names of the clients, e.g. applications, that each get a certificate. etcd takes the name as the user name. */
   readonly clients?: readonly string[] | undefined;
@@ -139,7 +141,7 @@ export const issueLeaves = (pki: Pki, leaves: LeafPlan[], options: PkiWriteOptio
 export interface RenewRequest {
   /** Owners of the certificates to renew: members, applications or `operator`. */
   readonly names?: readonly string[] | undefined;
-  /** Whether to renew all certificates. @default false */
+  /** Whether to renew all member and client certificates. @default false */
   readonly all?: boolean | undefined;
   /**
    * Renews the certificates that expire within this time. Ignored if `names` or `all` is set.
@@ -150,8 +152,7 @@ export interface RenewRequest {
 }
 
 /**
- * Renews certificates with new keys: all, the named ones, or by default those that expire soon. CAs are never renewed.
- * The default skips certificates that are valid until their CA expires, because new ones would not last longer.
+ * Renews member and client certificates with new keys: all, the named ones, or by default the ones that are due.
  *
  * @returns one result per renewed certificate
  * @throws {UsageError} if there is no certificate of this name
@@ -184,6 +185,7 @@ export async function renewCertificates(
   const isDue = (leaf: LeafPlan): boolean => {
     const authority = authorities[leaf.plane];
     const { certificate } = examineLeaf(leaf, authority, pki);
+    // If a certificate is valid until its CA expires, a new one would not last longer.
     if (certificate === undefined || expiresWithItsCa(certificate, authority)) return false;
     if (withinMs === undefined) return expiresSoon(certificate, pki.now);
     return expiresAt(certificate).getTime() - pki.now.getTime() <= withinMs;
@@ -208,8 +210,8 @@ interface Work {
 }
 
 /**
- * Reads and checks the CAs and the requested certificates, and returns their state. Called before any is issued, so
- * that an error leaves the files unchanged.
+ * Reads and checks the CAs and the requested certificates, and returns their state. Runs before any certificate is
+ * issued, so that an error leaves the files unchanged.
  *
  * @throws {ExternalError} if the user has to fix something
  */
@@ -286,12 +288,10 @@ export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptio
   return steps;
 }
 
-/**
- * Whether issuing this certificate would give a client and a member the same name, and therefore the same etcd user.
- * Includes removed members whose certificates are still in `pki/`, because their etcd users may still exist.
- */
+/** Whether issuing this certificate would give a client and a member the same name, and so the same etcd user. */
 function sharesName({ purpose, owner }: LeafPlan, pki: Pki): boolean {
   const { layout, memberNames } = pki;
+  // Removed members count while their certificates are in `pki/`, because their etcd users may still exist.
   return purpose === "client"
     ? memberNames.includes(owner) || fileExists(layout.server(owner).certFile, pki)
     : fileExists(layout.client(owner).certFile, pki);
@@ -308,7 +308,7 @@ export function refuse(problems: readonly FileProblem[]): void {
   throw new ExternalError(message, { remedy });
 }
 
-/** Reports a CA key that is needed to sign `leaves`, but is missing or encrypted. */
+/** Returns a problem if the CA cannot sign the certificates in `leaves`, because its key is missing or encrypted. */
 function missingSigner(
   { plan: { keyFile }, signer, problems, keyProblem }: Authority,
   leaves: readonly Leaf[],

@@ -21,7 +21,7 @@ export interface Signer {
   readonly key: KeyObject;
 }
 
-/** Creates a self-signed CA with a new EC P-256 key. It cannot sign other CAs. */
+/** Creates a self-signed CA with a new EC P-256 key. The CA can sign leaf certificates, but not intermediate CAs. */
 export async function createAuthority(commonName: string, now: Date): Promise<PemPair> {
   const x509 = loadX509();
   const keys = await newKeys();
@@ -73,7 +73,10 @@ export async function createLeaf(plan: LeafPlan, validity: Validity, signer: Sig
   return { certificate: `${certificate.toString("pem")}\n`, key: keys.pem };
 }
 
-/** Returns the validity period of a new certificate: slightly backdated, and in whole seconds, as X.509 requires. */
+/**
+ * Returns the start and end dates of a new certificate, in whole seconds. It starts an hour before `now`, and ends
+ * `lifeMs` after `now`, but no later than `noLongerThan`.
+ */
 export function validityFrom(now: Date, lifeMs: number, noLongerThan?: Date): Validity {
   const seconds = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000);
   const end = now.getTime() + lifeMs;
@@ -114,11 +117,9 @@ async function importSigningKey(key: KeyObject): Promise<webcrypto.CryptoKey> {
   return webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]);
 }
 
-/**
- * Creates the authority key identifier extension for a certificate that `authority` signs. Copies the CA's subject key
- * identifier if it has one: for a CA created by a different tool, a recomputed identifier might not match.
- */
+/** Creates the X.509 authority key identifier extension for a certificate that the CA `authority` signs. */
 async function authorityKeyId(x509: X509, authority: InstanceType<X509["X509Certificate"]>) {
+  // The CA's own identifier is copied: if a different tool created the CA, a recomputed one might not match.
   const identifier = authority.getExtension(x509.SubjectKeyIdentifierExtension);
   return identifier === null
     ? x509.AuthorityKeyIdentifierExtension.create(authority.publicKey)

@@ -11,9 +11,7 @@ import { UsageError } from "../common/errors";
 import { pkiAdvice, type PkiAdvice } from "./advice";
 import { LEAF_LIFE_MS, type LeafPurpose } from "./profile";
 
-/**
- * A kind of connection: from clients, or between members. Each has its own CA, so that a client cannot act as a member.
- */
+/** A kind of etcd traffic: `client` or `peer`. Each has its own CA, so that a client cannot act as a member. */
 export type Plane = (typeof PLANES)[number];
 export const PLANES = ["client", "peer"] as const;
 
@@ -25,14 +23,11 @@ export interface AuthorityPlan extends KeyPairFiles {
 /** The specification of a member's or client's certificate: its file paths, owner, SANs and signing CA. */
 export interface LeafPlan extends KeyPairFiles {
   readonly purpose: LeafPurpose;
-  /** Which CA signs the certificate: `client` or `peer`. */
+  /** The CA that signs the certificate: `client` or `peer`. */
   readonly plane: Plane;
   /** Name of the member, operator or application that the certificate belongs to. */
   readonly owner: string;
-  /**
-   * Whether the certificate has `owner` as its common name (CN), which etcd takes as the user name. If not, it has no
-   * CN.
-   */
+  /** Whether the certificate has its owner's name as common name (CN), which etcd uses as the user name. */
   readonly hasCommonName: boolean;
   /** Subject alternative names: IP addresses and DNS names. */
   readonly names: readonly string[];
@@ -101,9 +96,9 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
 }
 
 /**
- * Returns the specifications (paths, SANs, signing CA) of a member's server, peer and gateway certificates.
+ * Returns the file paths, SANs and signing CA for each of a member's certificates: server, peer and gRPC gateway.
  *
- * @param names subject alternative names by purpose
+ * @param names the SANs of each certificate, e.g. `{ server: ["localhost"] }`
  */
 export function memberPlans(
   layout: PkiLayout,
@@ -146,15 +141,14 @@ function subjectNames(cluster: Cluster, { name, address, clientAddress = address
   // etcd checks the domain itself in SRV discovery.
   if (domain !== undefined) names.push(`${name}.${domain}`, domain);
 
+  // A member's name might not be a valid DNS name, and Go rejects the whole certificate if one SAN is invalid:
+  // https://github.com/golang/go/issues/75715
   return [...new Set(names)]
     .filter((host) => isIP(host) !== 0 || isDnsName(host))
     .toSorted((a, b) => Math.sign(isIP(b)) - Math.sign(isIP(a)));
 }
 
-/**
- * Whether a name is a valid DNS name, and so can be a SAN. Member names need not be, and Go rejects the whole
- * certificate if one SAN is invalid (https://github.com/golang/go/issues/75715).
- */
+/** Whether `name` is a valid DNS name, and so can be a subject alternative name in a certificate. */
 function isDnsName(name: string): boolean {
   return (
     name.length <= 253 &&

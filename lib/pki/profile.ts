@@ -10,8 +10,9 @@ export type LeafPurpose = MemberPurpose | "client";
  */
 export const CA_LIFE_MS = 3650 * DAY_MS;
 /**
- * Default of `tls.lifetime`: five years. kubeadm uses one year, but renews at each upgrade, whereas our clusters may
- * run for years without a command. Talos uses ten years for etcd, and Pigsty twenty (`cert_validity`).
+ * Default lifetime of member and client certificates (`tls.lifetime`): five years, because a cluster may run unattended
+ * for years. For comparison, kubeadm uses one year (and renews at each upgrade), Talos ten, and Pigsty twenty
+ * (`cert_validity`).
  */
 export const LEAF_LIFE_MS = 1825 * DAY_MS;
 

@@ -36,7 +36,7 @@ export interface RotateOptions extends PkiWriteOptions {
  * 2. Issues all certificates with the new CAs.
  * 3. Removes the old CAs.
  *
- * If a CA has expired, members cannot be changed one at a time. All three steps are then written at once, as step 3.
+ * If a CA has expired, all three steps are written at once, because a rolling change is no longer possible.
  *
  * @returns the step that `pki/` has now reached
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster, or a step would be skipped
@@ -73,6 +73,7 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
   // No step may continue towards CAs whose keys are lost.
   const signers = { client: newSigner("client", newCas, pki), peer: newSigner("peer", newCas, pki) };
 
+  // A folder recovered from S3 lacks the old CA's key, so the new CA must sign the operator's certificate.
   if (step === STEP.trustBoth && !authorities.client.signer) await ensureOperator(signers.client, pki);
   if (step === STEP.reissue) {
     for (const plane of PLANES) installKey(plane, signers[plane].pem, pki);
@@ -98,8 +99,8 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
 }
 
 /**
- * Whether `step` can reuse the CAs that `rotation` has created. False if one has expired, or if `step` starts a new CA
- * rotation.
+ * Whether a CA rotation can reuse the new CAs that it created earlier. False if one of those CAs has expired, or if the
+ * rotation has reached its last step and is now starting over at step 1.
  */
 function canKeepNewCas(rotation: Rotation, step: RotationStep, { now }: Pki): boolean {
   const startsAgain = rotation.step === STEP.removeOld && step === STEP.trustBoth;
@@ -110,10 +111,7 @@ export function hasExpiredCa(pki: Pki): boolean {
   return Object.values(authoritiesOf(pki)).some(hasExpired);
 }
 
-/**
- * Returns the CA rotation step to write next: step 1 if no rotation is in progress, the current step if it was
- * interrupted, and otherwise the following one.
- */
+/** Returns the CA rotation step (1 to 3) to run next. An interrupted step is repeated; a new rotation starts at 1. */
 export function nextStep(rotation: Rotation | undefined): RotationStep {
   if (rotation === undefined) return STEP.trustBoth;
   return rotation.isWritten ? (((rotation.step % 3) + 1) as RotationStep) : rotation.step;
@@ -149,12 +147,10 @@ async function createCas(pki: Pki): Promise<NewCas> {
   return { client, peer };
 }
 
-/**
- * Returns the certificate and private key of the new client or peer CA during a CA rotation. Looks for the key in both
- * its staging file and its final file, and throws if it is in neither.
- */
+/** Returns the certificate and private key of a CA rotation's new client or peer CA. Throws if the key is missing. */
 function newSigner(plane: Plane, newCas: NewCas, pki: Pki) {
   const certificate = newCas[plane];
+  // Step 2 moves the key from the first file to the second.
   const files = [pki.layout.newCaKeyFile(plane), pki.authorities[plane].keyFile];
   for (const file of files.filter((path) => fileExists(path, pki))) {
     const pem = read(file, pki);
@@ -166,10 +162,7 @@ function newSigner(plane: Plane, newCas: NewCas, pki: Pki) {
   });
 }
 
-/**
- * Issues the operator's client certificate if it is missing, signed by the new CA of a rotation. This is for a `pki/`
- * folder recovered from the S3 bucket, which has neither that certificate nor the old CA's key.
- */
+/** Issues the operator's client certificate if it is missing, e.g. after `pki/` was recovered from the S3 bucket. */
 async function ensureOperator(signer: Signer, pki: Pki): Promise<void> {
   const operator = clientPlan(pki.layout, OPERATOR);
   if (!fileExists(operator.certFile, pki)) await issueWithNewCa(operator, signer, pki);
@@ -180,7 +173,7 @@ async function issueWithNewCa(leaf: LeafPlan, signer: Signer, pki: Pki): Promise
   replaceLeaf(absolute(leaf, pki), await createLeaf(leaf, validity, signer));
 }
 
-/** Installs the new CA's key, which signs all certificates from now on, and keeps a copy of the old key. */
+/** Replaces the private key of the client or peer CA in `pki/` with `pem`, and keeps a copy of the old key. */
 function installKey(plane: Plane, pem: Buffer, pki: Pki): void {
   const { keyFile } = pki.authorities[plane];
   if (fileExists(keyFile, pki) && !read(keyFile, pki).equals(pem)) {

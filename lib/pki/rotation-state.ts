@@ -8,10 +8,7 @@ import type { Authority, Leaf } from "./examine";
 import { authoritiesOf, fileExists } from "./inventory";
 import { PLANES, type Pki, type Plane } from "./plan";
 
-/**
- * A step of a CA rotation. After step 1, each CA file contains the old CA and then the new one; after step 2, the new
- * CA and then the old one; after step 3, only the new CA.
- */
+/** A step of a CA rotation: 1 adds the new CAs, 2 reissues all certificates, and 3 removes the old CAs. */
 export type RotationStep = 1 | 2 | 3;
 
 export const STEP = { trustBoth: 1, reissue: 2, removeOld: 3 } as const;
@@ -35,6 +32,7 @@ export function rotationOf(pki: Pki): Rotation | undefined {
 
   const newCas = { client, peer };
   const authorities = authoritiesOf(pki);
+  // A CA file contains [old, new] after step 1, [new, old] after step 2, and [new] after step 3.
   const written = PLANES.map((plane) => {
     const { trusted } = authorities[plane];
     const index = trusted.findIndex(({ raw }) => raw.equals(newCas[plane].raw));
@@ -50,15 +48,15 @@ export function rotationOf(pki: Pki): Rotation | undefined {
 }
 
 /**
- * Returns `leaf` with a problem added if it is a member's certificate from the old CA of a rotation, so that it is
- * reissued. This happens if a member was removed before the rotation reissued all certificates, and is then added
- * again.
+ * Marks a member's certificate for reissue during a CA rotation. If the new CA did not sign it, returns a copy of
+ * `leaf` with the problem "needs the old CA" added. Otherwise, returns `leaf` unchanged.
  */
 export function withOldCaProblem(leaf: Leaf, { signer }: Authority): Leaf {
   const { plan, certificate, problems } = leaf;
   if (plan.purpose === "client" || !certificate || !signer || isSignedBy(certificate, signer.certificate)) {
     return leaf;
   }
+  // This happens if a member was removed before the rotation reissued all certificates, and is then added again.
   const problem = problemOf("unknown-ca", plan.certFile, "needs the old CA", "renew it");
   return { ...leaf, problems: [...problems, problem] };
 }

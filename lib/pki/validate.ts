@@ -48,16 +48,14 @@ export function otherTargetProblems({ layout, projectDir, target }: Pki): FilePr
   return owner === target ? [] : [{ kind: "unsuitable", message, remedy }];
 }
 
-/**
- * Returns the problems of a CA's files, each with advice on how to fix it. The advice prefers restoring a lost CA to
- * creating a new one, which no member or client would trust.
- */
+/** Returns the problems with a CA's certificate and key files, each with advice on how to fix it. */
 export function authorityProblems(
   { plan: { certFile }, problems, keyProblem }: Authority,
   hasLeaves: boolean,
   { layout, advice }: Pki,
 ): FileProblem[] {
   const canCreate = keyProblem?.kind === "missing" && !hasLeaves;
+  // Restoring a lost CA is better than creating a new one, which no member or client would trust.
   const restore = `restore it from a member or a backup; for a new CA, move ${layout.folder} away and ${advice.init}; all members and clients then need new certificates at the same time`;
   const remedies: { readonly [K in FileProblem["kind"]]?: string } = {
     missing: canCreate ? advice.init : restore,
@@ -79,8 +77,8 @@ export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[]
 }
 
 /**
- * Warns about valid certificates that expire soon: they are in the last third of their lifetime, and have at most 30
- * days left (CAs: 180 days).
+ * Returns a warning for each certificate in `pki/` that will expire soon. Soon means within 30 days (180 for a CA), or
+ * within a third of its lifetime if that is shorter.
  */
 export function pkiWarnings(cluster: Cluster, options: PkiOptions = {}): Diagnostic[] {
   if (!hasManagedPki(cluster)) return [];

@@ -12,15 +12,14 @@ import { loadCluster, type DefinitionOptions } from "./definition-file";
 import { otherClustersHint } from "./not-deployed";
 
 /**
- * Shortest certificate lifetime for which a nightly `maintain` is enough. Certificates are renewed in the last third of
- * their life, which must include two nightly runs.
+ * Shortest certificate lifetime at which running `cdktf-etcd maintain` nightly renews certificates in time. Renewal is
+ * due in the last third of the lifetime, so six days allow two attempts.
  */
 const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
 
 /**
  * Creates missing certificates in `pki/`, and reissues expired or invalid ones. Does nothing if the user provides the
- * certificates. On AWS, it also does nothing if files are missing and this checkout has no CA keys, as in CI;
- * Terraform's plan then reports any missing file that it has to upload.
+ * certificates, or if an AWS cluster's folder is a partial copy without CA keys, as in CI.
  *
  * @returns the paths of the issued certificates, and of keys whose file mode was fixed; a dry run only lists them
  * @throws {ExternalError} if the key of a CA is needed, but missing
@@ -40,6 +39,7 @@ export async function ensureCertificates(
 
   const { ensurePki, previewPki } = await import("../pki/issue.js");
   const { validatePki } = await import("../pki/validate.js");
+  // In this case, Terraform's plan reports any missing file that it has to upload.
   if (isWithoutCaKeys(cluster) && validatePki(cluster).some(({ kind }) => kind === "missing")) return [];
 
   const changes = dryRun ? previewPki(cluster) : await ensurePki(cluster, { signal });
@@ -49,7 +49,7 @@ export async function ensureCertificates(
     .map(({ kind, certFile }) => (kind === "restricted" ? certFile.replace(/\.crt$/, ".key") : certFile));
 }
 
-/** Whether the CA certificates exist without their keys, e.g. in CI, and the target can deploy without the keys. */
+/** Whether this is an AWS cluster whose CA certificates are in `pki/` without their private keys, as in CI. */
 function isWithoutCaKeys({ name, target }: Cluster): boolean {
   const { clientCa, peerCa } = pkiLayout({ name, target });
   return (
@@ -91,7 +91,7 @@ export async function loadForPki(options: DefinitionOptions, onLine: Progress["o
 /**
  * Checks that the cluster's folder in `pki/` exists.
  *
- * @throws {ExternalError} if `pki` manages the certificates of the cluster, and this checkout has none
+ * @throws {ExternalError} if the folder is missing, and cdktf-etcd manages the cluster's certificates
  */
 export function requirePkiFolder(cluster: Cluster): void {
   const folder = cluster.tls?.pkiFolder;

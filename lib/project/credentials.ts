@@ -137,10 +137,10 @@ export interface ClientCertificateOptions extends TlsFileOptions {
 }
 
 /**
- * Returns the TLS files of the client that `--client` names, or else the operator's.
+ * Returns the paths of the CA, certificate and key for the client that `--client` names (default: the operator).
  *
  * @throws {UsageError} if `--client` is given, but cdktf-etcd does not manage the cluster's certificates
- * @throws {ExternalError} if a file is missing
+ * @throws {ExternalError} if `--client` is given, and one of its files is missing
  */
 export function clientFiles(
   { client, stack, ...options }: ClientCertificateOptions,
@@ -213,8 +213,8 @@ function withPkiRemedy(problem: FileProblem, named: readonly NamedFile[]) {
 }
 
 /**
- * Warns if a client certificate is unsuitable or expires soon. These are not errors, because a member that does not
- * require certificates accepts any.
+ * Prints a warning if a client certificate expires soon or is unusable, e.g. because it lacks the `clientAuth` usage.
+ * Does not throw, because the members may not require a client certificate.
  */
 function warnAboutClientCertificate(cert: PemFile, source: TlsFileSource): void {
   const isManaged = cert.path.startsWith(`${PKI_ROOT}/`);
@@ -223,10 +223,7 @@ function warnAboutClientCertificate(cert: PemFile, source: TlsFileSource): void 
   if (problems.length === 0) warnAboutExpiry(cert.path, certificatesIn(cert.content).slice(0, 1), source);
 }
 
-/**
- * Warns if every certificate in a PEM file expires soon or has expired. A single expired certificate is not reported if
- * the file has valid ones, because CA bundles often contain expired CAs that are not needed.
- */
+/** Prints a warning if all the given certificates of a PEM file have expired or expire soon. */
 function warnAboutExpiry(
   path: string,
   certificates: readonly X509Certificate[],
@@ -234,6 +231,7 @@ function warnAboutExpiry(
 ): void {
   const now = new Date();
   const end = new Date(Math.max(...certificates.map((certificate) => expiresAt(certificate).getTime())));
+  // One valid certificate is enough, because CA bundles often contain expired CAs that are not needed.
   if (!certificates.every((certificate) => expiresSoon(certificate, now))) return;
 
   const expires = end < now ? "has expired" : `expires in ${timeUntil(end, now)}`;

@@ -25,14 +25,14 @@ export function definitionFile(options: DefinitionOptions): string {
 }
 
 /**
- * Returns options in which `cluster` or `stack` is always set, using the default definition file if needed. An
- * explicitly selected cluster takes precedence over ETCDCTL_ENDPOINTS.
+ * Returns the `--stack` or `--cluster` option, filling in the default definition file if neither was given. This makes
+ * a command connect to the defined cluster even if ETCDCTL_ENDPOINTS is set.
  */
 export const explicitDefinition = (options: DefinitionOptions): DefinitionOptions =>
   options.stack === undefined ? { cluster: definitionFile(options) } : { stack: options.stack };
 
 /**
- * Reads and validates the definition, from its file or from a synthesized stack.
+ * Loads the cluster definition: parses and validates its YAML file, or reads it from a synthesized stack (`--stack`).
  *
  * @param alternative advice to append to the error if the file cannot be read
  * @throws {UsageError} if the file cannot be read
@@ -58,10 +58,11 @@ export async function loadCluster(options: DefinitionOptions, alternative?: stri
 }
 
 /**
- * Throws if Terraform has started this command, and the cluster's name or target has been edited since the stack was
- * synthesized. A local cluster's provisioners run `up` and `down`, which would then act on the wrong cluster.
+ * Stops a Terraform provisioner from running `up` or `down` on the wrong cluster. Throws if the definition's `name` or
+ * `target` was edited after the provisioner's stack was synthesized.
  */
 function requireSameStack(cluster: Cluster, file: string): void {
+  // Only the provisioners of a local cluster set this variable.
   const expected = process.env[STACK_ID_VARIABLE];
   if (expected === undefined || expected === JSON.stringify(stackId(cluster))) return;
 

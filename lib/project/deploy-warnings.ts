@@ -8,8 +8,8 @@ import { joinAnd } from "../common/messages";
 import { findOnPath } from "../common/run-program";
 
 /**
- * Minimum prefix length of an allowed client CIDR for assuming that a machine inside it has a route to the members. The
- * largest VPC is a /16; wider ranges, e.g. 10.0.0.0/8, also match home networks and CI runners.
+ * Prefix length of the largest possible VPC (/16). Wider client CIDRs, e.g. 10.0.0.0/8, are ignored when guessing
+ * whether this machine can reach the members, because they also match home networks and CI runners.
  */
 const MIN_PREFIX_LENGTH = 16;
 

@@ -7,14 +7,14 @@ import { STATE_FOLDER } from "../common/private-folder";
 export const stateDirOf = (clusterName: string): string => join(STATE_FOLDER, clusterName);
 
 /**
- * Returns the folder of a local cluster's backups. It is outside `stateDir`, so that `down --delete-data` keeps it. The
- * name cannot clash with any cluster's state folder, because cluster names do not contain a dot.
+ * Returns a local cluster's backup folder. It is beside `stateDir`, so that `down --delete-data` keeps it. Its suffix
+ * `.backups` cannot clash with another cluster's folder, because cluster names have no dots.
  */
 export const backupsDirOf = (stateDir: string): string => `${stateDir}.backups`;
 
 /**
- * Returns the path of the project file that describes a cluster deployed over SSH, including its members. It is a copy
- * of the file that each of the cluster's machines stores.
+ * Returns the path of the local file that lists an SSH cluster's machines: `.cdktf-etcd/NAME.ssh.json`. Each machine
+ * also stores a copy of this file.
  */
 export const sshRecordFile = (clusterName: string): string => `${stateDirOf(clusterName)}.ssh.json`;
 

@@ -5,7 +5,7 @@ import type { PlannedChange } from "../terraform/json-output";
 
 /** Callbacks through which an operation prints output and asks the user for confirmation. */
 export interface Io extends Progress {
-  /** Shows what Terraform will change. @default - the changes are only in the operation's result */
+  /** Callback that shows Terraform's planned resource changes to the user. @default - they are not shown */
   readonly onResources?: ((changes: readonly PlannedChange[]) => void) | undefined;
   /**
    * Asks the user for confirmation. If the user declines, the promise rejects, which ends the operation.

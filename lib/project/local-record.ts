@@ -19,18 +19,15 @@ export interface LocalRecord {
   /** The index of each member, which determines its ports. */
   readonly indexes: readonly MemberIndex[];
   /**
-   * The `triggers_replace` value with which Terraform last ran `up` for this cluster. The next synthesis reuses it if
-   * there is nothing to change, so that Terraform's plan is empty.
+   * The last applied `triggers_replace` value of the Terraform resource that runs `up`. It is saved so that an
+   * unchanged cluster can reuse it and get an empty plan.
    */
   readonly trigger?: string | undefined;
 }
 
 export const recordFile = (stateDir: string): string => resolve(stateDir, "cluster.json");
 
-/**
- * Returns the path of a local cluster's outputs, which have the same form as Terraform's output on AWS. The file exists
- * while the cluster is up.
- */
+/** Returns the path of `outputs.json`, which has a running local cluster's endpoints and other outputs. */
 export const outputsFile = (stateDir: string): string => join(stateDir, "outputs.json");
 
 /** Reads a local cluster's saved state from `cluster.json`; undefined if the file is missing or invalid. */
@@ -54,7 +51,8 @@ export function writeOutputs(stateDir: string, outputs: ClusterOutputs): void {
 }
 
 /**
- * Reads the outputs of a local cluster, without validating them; undefined if the file does not exist.
+ * Reads a local cluster's `outputs.json`, which has its endpoints and other deploy results, without validating it.
+ * Returns undefined if the file does not exist.
  *
  * @throws {ExternalError} if the file is not JSON
  */

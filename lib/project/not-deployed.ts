@@ -10,14 +10,14 @@ import type { StateLocation, StateResource } from "../terraform/state";
 import { sshRecordFile, stateDirOf } from "./folders";
 import { recordFile } from "./local-record";
 
-/** For each target, returns the path of the state file that deploying the named cluster creates in the project. */
+/** Maps each target (aws, local, ssh) to a function that returns the path of a cluster's state file. */
 const STATE_FILES: Readonly<Record<Target, (name: string) => string>> = {
   aws: (name) => stateFileName({ name, target: "aws" }),
   local: (name) => recordFile(stateDirOf(name)),
   ssh: sshRecordFile,
 };
 
-/** The demo cluster that `npm run local` starts. Error hints name its definition file, which its users may not know. */
+/** Name, target and definition file of the demo cluster that `npm run local` starts, for use in error hints. */
 const DEMO = { name: "demo", target: "local", file: "examples/local.yaml" } as const;
 
 /**
@@ -73,12 +73,12 @@ export function notDeployedError(cluster: Cluster, { stateName, resources }: Rem
 }
 
 /**
- * Returns hints that list the clusters other than `selected` with a state file in the current folder, in case the user
- * meant one of them. Only file names are checked, so these clusters may be stopped or destroyed.
+ * Returns error hints that list the project's other clusters, in case the user selected the wrong one.
  *
  * @param command the subcommand to suggest if the list includes the demo cluster of `npm run local`
  */
 export function otherClustersHint(selected: Cluster, command = "verify"): string[] {
+  // Only the names of state files are checked, so these clusters may be stopped or destroyed.
   const files = [".", STATE_FOLDER].flatMap((folder) => tryOrUndefined(() => readdirSync(folder)) ?? []);
   const names = new Set(
     files.map((file) => file.replace(/^terraform\.(.+)-aws\.tfstate$|\.ssh\.json$/, "$1")),

@@ -25,13 +25,13 @@ export function durationMs(option: string, text: string): number {
   throw new UsageError(`${option} ${parsed.message}`, { remedy: parsed.remedy });
 }
 
-/** File descriptor of standard input. `process.stdin.fd` would make a pipe non-blocking, so that reading it fails. */
+/** File descriptor of stdin. Used instead of `process.stdin.fd`, which makes a pipe non-blocking and breaks reads. */
 const STANDARD_INPUT = 0;
 
 /** Reads the file that an option names; `-` is standard input. */
 export const readInput = (file: string): string => readFileSync(file === "-" ? STANDARD_INPUT : file, "utf8");
 
-/** Splits a comma-separated list, and removes spaces and empty items. */
+/** Splits a comma-separated list, trims each item, and drops empty items. */
 export function splitList(text: string): string[] {
   return text
     .split(",")

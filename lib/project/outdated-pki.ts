@@ -67,8 +67,7 @@ export function refuseOutdatedFolder(
 }
 
 /**
- * Returns a finding if the local `pki/` folder still has an old CA that the member no longer trusts. This shows that
- * the folder has missed a CA rotation.
+ * Detects that the local `pki/` folder has missed a CA rotation: it still has a CA that the member no longer trusts.
  */
 function retiredCa(
   { member, purpose, certificate, trusts }: DeployedCertificate,
@@ -100,8 +99,8 @@ function retiredCa(
 }
 
 /**
- * Returns a finding if a member's installed certificate is newer than its copy in the local `pki/` folder, or is from a
- * newer CA. This shows that the folder is out of date.
+ * Returns evidence that the local `pki/` folder is out of date, or else undefined. The evidence is a deployed member's
+ * certificate that is newer than the one in `pki/`, or is from a newer CA.
  */
 function newerCertificate(
   { member, purpose, certificate, hasOtherCa = false }: DeployedCertificate,
@@ -110,6 +109,7 @@ function newerCertificate(
 ): Finding | undefined {
   const plan = pki.leaves.find((leaf) => leaf.owner === member && leaf.purpose === purpose);
   const local = plan && examineLeaf(plan, authority, pki).certificate;
+  // Expired and future-dated certificates may be replaced by older ones, so that they do not block a deploy.
   if (!local || local.subject !== certificate.subject || !isCurrent(certificate, pki.now)) return undefined;
 
   const caOf = (leaf: X509Certificate) => authority.trusted.find((ca) => isSignedBy(leaf, ca));
@@ -131,9 +131,6 @@ function newerCertificate(
 const issuedAt = (certificate: X509Certificate): Date =>
   new Date(validFrom(certificate).getTime() + BACKDATED_MS);
 
-/**
- * Whether `now` is between a certificate's issue time and its expiry. Only such a certificate is protected from being
- * replaced by an older one, so that expired and future-dated certificates do not block a deploy.
- */
+/** Whether `now` is between a certificate's issue time and its expiry. */
 const isCurrent = (certificate: X509Certificate, now: Date): boolean =>
   issuedAt(certificate) <= now && now <= expiresAt(certificate);

@@ -102,7 +102,7 @@ function clustersIn(json: unknown, path: readonly string[] = []): FoundCluster[]
   return Object.entries(json).flatMap(([key, value]) => clustersIn(value, [...path, key]));
 }
 
-/** Indexes the outputs by cluster name, or by their path in the JSON if several clusters have the same name. */
+/** Maps each cluster's name to its Terraform output. Clusters that share a name are keyed by JSON path instead. */
 function withUniqueNames(found: readonly FoundCluster[]): ReadonlyMap<string, object> {
   // A stack can repeat the output under another name.
   const different = [...new Map(found.map((cluster) => [JSON.stringify(cluster.value), cluster])).values()];

@@ -17,8 +17,8 @@ export interface StackContent {
 }
 
 /**
- * Hashes the cluster definitions saved with a synthesized stack, together with the version of cdktf-etcd. `--stack`
- * loads them without validation, so it uses this checksum to reject edited files and those of a different version.
+ * Returns a checksum of a synthesized stack's cluster definitions and the cdktf-etcd version, to detect later edits or
+ * a version change.
  */
 const checksumOf = (content: StackContent): string =>
   createHash("sha256").update(packageVersion()).update(JSON.stringify(content)).digest("hex").slice(0, 16);
@@ -29,10 +29,10 @@ export function writeStackFile(folder: string, content: StackContent): void {
 }
 
 /**
- * Reads the cluster that `--stack` selects from the folder of a synthesized stack.
+ * Reads a cluster's definition from the folder of a synthesized CDKTF stack.
  *
- * @param option `FOLDER`, or `NAME=FOLDER` for a stack with several clusters
- * @throws {UsageError} if the folder does not have exactly one such cluster, or belongs to a different project
+ * @param option the value of `--stack`: `FOLDER`, or `NAME=FOLDER` for a stack with several clusters
+ * @throws {UsageError} if `option` does not select exactly one cluster, or the folder belongs to a different project
  */
 export function readStackFile(option: string): AwsCluster {
   const { name, path: folder } = splitClusterName(option);
@@ -66,6 +66,7 @@ function readContent(folder: string): StackContent {
     const { checksum, ...content } = JSON.parse(readFileSync(file, "utf8")) as StackContent & {
       checksum: unknown;
     };
+    // The definitions are not validated again, so they must be exactly what this version wrote.
     if (checksum === checksumOf(content)) return content;
   } catch (cause) {
     throw new UsageError(`--stack: ${folder} is not the folder of a synthesized stack with an EtcdCluster`, {

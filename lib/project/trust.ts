@@ -34,7 +34,7 @@ export function withAbsoluteTls(cluster: LocalCluster): LocalCluster {
  * https://github.com/etcd-io/etcd/blob/v3.5.16/client/pkg/transport/listener.go.
  *
  * @returns short hashes of the client CAs, then of the peer CAs, e.g. `1a2b3c4d 5e6f7a8b,9c0d1e2f`; undefined if a file
- * does not exist
+ * cannot be read; empty without TLS
  */
 export function trustOf(tls: Tls | undefined, memberName: string): string | undefined {
   if (tls === undefined) return "";
@@ -42,8 +42,8 @@ export function trustOf(tls: Tls | undefined, memberName: string): string | unde
 }
 
 /**
- * Returns short hashes of the CA certificates in these files, with commas within a file and spaces between files, as in
- * {@link trustOf}. Undefined if a file cannot be read.
+ * Returns short hashes of the CA certificates in `caFiles`, or undefined if a file cannot be read. Spaces separate the
+ * files, and commas the CAs of one file, e.g. `1a2b3c4d 5e6f7a8b,9c0d1e2f`.
  */
 export function trustInFiles(caFiles: readonly string[]): string | undefined {
   const files = caFiles.map((file) => readPemFile(file));
@@ -55,10 +55,10 @@ export const hashOf = ({ raw }: X509Certificate): string =>
   createHash("sha256").update(raw).digest("hex").slice(0, 8);
 
 /**
- * Whether every member would accept the certificate in `certFile`, because it has loaded the issuing CA. That CA is
- * looked up in `caFile`. False if a file is missing.
+ * Whether every member trusts the CA that signed the certificate in `certFile`.
  *
- * @param loaded for each member, the comma-separated hashes of its client CAs or its peer CAs (see {@link trustOf})
+ * @param loaded for each member, the comma-separated hashes of the CAs that it trusts, e.g. `5e6f7a8b,9c0d1e2f`
+ * @param caFile the CA bundle in which to look for the signing CA
  */
 export function isAcceptedBy(loaded: readonly string[], certFile: string, caFile: string): boolean {
   const [[certificate] = [], cas = []] = [certFile, caFile]
@@ -69,8 +69,8 @@ export function isAcceptedBy(loaded: readonly string[], certFile: string, caFile
 }
 
 /**
- * Whether the old and the new trusted CAs have a client CA and a peer CA in common, so that members can still connect
- * during a rolling restart. Both arguments are CA hashes from {@link trustOf}.
+ * Whether a change of trusted CAs keeps at least one client CA and one peer CA, as a rolling restart requires. The
+ * arguments are the CA hashes before and after the change, from {@link trustOf}.
  */
 export function keepsTrust(old: string, now: string): boolean {
   const planesOf = (trust: string): string[][] => trust.split(" ").map((plane) => plane.split(","));
@@ -88,12 +88,13 @@ export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefin
 }
 
 /**
- * Throws if the operator's client certificate exists, but it or its key is unusable, e.g. in a dry run, which does not
- * reissue them. Unlike a failed connection, this error names the file.
+ * Throws an error with the file name if the operator's client certificate or its key is unusable. Does nothing if the
+ * certificate does not exist.
  */
 export function checkOperatorKey({ tls }: Pick<Cluster, "tls">): void {
   if (tls === undefined || !existsSync(tls.operator.certFile)) return;
   const { certFile, keyFile } = tls.operator;
+  // A dry run does not reissue unusable files, and a failed connection would not name them.
   const [problem] = tlsProblems({ cert: readPemFile(certFile), key: readPemFile(keyFile) });
   if (problem) throw new ExternalError(problem.message, tls.pkiFolder ? { remedy: UPDATE_PKI } : problem);
 }

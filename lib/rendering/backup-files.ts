@@ -10,13 +10,11 @@ import { programFile, renderTemplate, textFile, unitFile } from "./template";
 export const BACKUP_MEMORY_MIB = 160;
 
 /**
- * Renders the script, systemd service and timer for hourly backups, which are the same for all members. Enable
- * `etcd-backup.timer` to start them. Backups to a folder also get a script and service that run
- * `etcd.backup.copyCommand`, even if it is not set, so that the list of paths never changes.
+ * Renders the scripts and systemd units for a member's hourly backups. Enable `etcd-backup.timer` to start the backups.
  *
  * @param store where backups are saved: the cluster's S3 bucket, or a folder that no other cluster uses
  * @param mountPoint the folder with etcd's data
- * @throws DefinitionError if the folder's name cannot be written safely
+ * @throws DefinitionError if the backup folder's path contains e.g. a line break or a control character
  */
 export function renderBackupFiles(
   store: NonNullable<EtcdConfig["backup"]> | "bucket",
@@ -44,6 +42,7 @@ export function renderBackupFiles(
   const files = [programFile(MACHINE.backupProgram, program), ...units];
   if (!isFolder) return files;
 
+  // These files are rendered even without `etcd.backup.copyCommand`, so that the list of paths never changes.
   const command = store.copyCommand && singleQuoted(store.copyCommand);
   const copy = renderTemplate("scripts/etcd-backup-copy.bash", { command, folder: quoteValue(store.folder) });
   const copyUnit = renderTemplate("etcd-backup.service", { ...context, isCopy: true });
@@ -55,11 +54,11 @@ export function renderBackupFiles(
 }
 
 /**
- * Returns the backup settings with the cluster's name appended to `folder`, because clusters can share
- * `etcd.backup.folder`. Uses the defaults if hourly backups are off, because `backup take` and `restore` still need a
- * folder.
+ * Returns the `etcd.backup` settings with `/<cluster name>` appended to `folder`, so that clusters do not share a
+ * backup folder.
  */
 export function backupFolderOf({ name, etcd }: SshCluster): NonNullable<EtcdConfig["backup"]> {
+  // Even if hourly backups are off, `backup take` and `restore` need a folder.
   const backup = etcd.backup ?? DEFAULT_BACKUP;
   return { ...backup, folder: `${backup.folder.replace(/\/+$/, "")}/${name}` };
 }

@@ -8,7 +8,7 @@ import { quoteValue, refuseUnwritable } from "./quoting";
 import { renderTemplate } from "./template";
 
 export interface EnvFileOptions {
-  /** Release of etcd, e.g. `3.6.14`. Names of settings depend on it. */
+  /** Version of etcd, e.g. `3.6.14`. It is needed because some `ETCD_*` variable names differ between versions. */
   readonly release: string;
   /** Absolute path of etcd's data directory (`ETCD_DATA_DIR`). */
   readonly dataDir: string;
@@ -18,7 +18,7 @@ export interface EnvFileOptions {
    */
   readonly existingCluster?: string | undefined;
   /**
-   * IP addresses for the member's DNS names, because etcd does not listen on names.
+   * Maps the member's DNS names to IP addresses for its listen URLs, because etcd cannot listen on a DNS name.
    * @default - the names are written as they are
    */
   readonly resolved?: ReadonlyMap<string, readonly string[]> | undefined;

@@ -4,12 +4,9 @@ import { MACHINE_TLS_FOLDER } from "../cluster/pki-layout";
 const MOUNT_POINT = DEFAULT_DATA_DIR;
 const PROGRAM_FOLDER = "/usr/local/sbin";
 
-/**
- * Returns the paths of a member's data under `folder`. SSH clusters pass `etcd.dataDir`, to override the default paths
- * in {@link MACHINE}.
- */
+/** Returns the paths of a member's data under `folder`, e.g. `/var/lib/etcd/data` for `/var/lib/etcd`. */
 export const dataPaths = (folder: string) => ({
-  /** Where the data volume is mounted. */
+  /** Parent folder of etcd's data directory. On AWS, the EBS data volume is mounted here. */
   mountPoint: folder,
   /** etcd's data directory. It is a subfolder, because the mount point contains `lost+found` and belongs to root. */
   dataDir: `${folder}/data`,
@@ -17,7 +14,10 @@ export const dataPaths = (folder: string) => ({
   oldDataPrefix: `${folder}/old-data-`,
 });
 
-/** Paths and names on a member's machine. All templates can use them. */
+/**
+ * File paths, device names and other fixed names on a member's machine. Every template for a generated script or
+ * configuration file can use them.
+ */
 export const MACHINE = {
   /**
    * Name under which the data volume is attached (`aws_volume_attachment.device_name`).
@@ -33,15 +33,15 @@ export const MACHINE = {
   ...dataPaths(MOUNT_POINT),
   /** The unit that mounts the data volume. systemd derives this name from the mount point. */
   mountUnit: "var-lib-etcd.mount",
-  /** File that is created when the member has joined the cluster for the first time. */
+  /** Marker file that shows that the member has joined the cluster at least once. AWS only. */
   bootstrappedMarker: `${MOUNT_POINT}/bootstrapped`,
-  /** File that exists while a voting member that lost its data leaves the cluster and joins it again. */
+  /** Marker file that makes a voting member that lost its data rejoin as a voter, not as a learner. AWS only. */
   voterMarker: `${MOUNT_POINT}/rejoining-as-voter`,
-  /** File that keeps etcd from starting while a restore replaces its data. */
+  /** Marker file that keeps etcd from starting while a restore replaces its data. AWS only. */
   stoppedMarker: `${MOUNT_POINT}/restoring`,
   /**
-   * File that shows that etcd has been started on this machine. On AWS, it is created before the first start. Over SSH,
-   * it is written when etcd is ready, and contains the release.
+   * Marker file that distinguishes a machine that has run etcd from a new one. On AWS, it is created just before etcd
+   * first starts. Over SSH, it is written once etcd is ready, and contains etcd's version.
    */
   startedMarker: "/etc/etcd/started",
   /** File that records which cluster the machine belongs to, and its members. SSH target only. */
@@ -50,7 +50,7 @@ export const MACHINE = {
   releaseFile: "/etc/etcd/release",
   /** File that exists if `up` has created the user `etcd`. SSH target only. */
   ownUserMarker: "/etc/etcd/created-user",
-  /** File that allows etcd to start once without data. A reboot deletes it. SSH target only. */
+  /** Marker file that lets etcd start once with an empty data directory. A reboot deletes the file. SSH target only. */
   firstStartFile: "/run/etcd-first-start",
   checkDataScript: `${PROGRAM_FOLDER}/etcd-check-data`,
   binFolder: "/usr/local/bin",
@@ -62,8 +62,7 @@ export const MACHINE = {
   /** Env file that overrides settings for one start. It is deleted when etcd stops. */
   onceEnvFile: "/run/etcd-once.env",
   /**
-   * Regular expression that matches an env file in which etcd's initial corruption check is enabled, as a flag or as a
-   * feature gate. It works in JavaScript and `sed -E`.
+   * Regular expression (JavaScript or `sed -E`) for the env file setting that enables etcd's initial corruption check.
    */
   corruptCheckPattern: "(INITIAL_CORRUPT_CHECK|InitialCorruptCheck)=true",
   tlsFolder: MACHINE_TLS_FOLDER,

@@ -24,14 +24,13 @@ import { programFile, renderTemplate, textFile, unitFile } from "./template";
 export const USER_DATA_LIMIT_BYTES = 16_384;
 
 /**
- * Regular expressions that each capture one setting from a deployed instance's user data, for safety checks during
- * `terraform plan`. A check is skipped if its pattern does not match, so the patterns must keep matching user data
- * written by earlier versions of cdktf-etcd.
+ * Regular expressions with which `terraform plan` reads values, e.g. the etcd version, from a deployed EC2 instance's
+ * user data. They must also match user data from earlier cdktf-etcd versions, or safety checks are silently skipped.
  */
 export const USER_DATA_PATTERNS = {
   peerScheme: "ETCD_INITIAL_ADVERTISE_PEER_URLS=(https?)://",
   release: "etcd-v([0-9.]+)-linux-",
-  /** Captures the etcd tarball's S3 key from user data. Does not match if the members download etcd from a URL. */
+  /** Regex that captures the etcd tarball's S3 key from EC2 user data. No match if etcd is downloaded from a URL. */
   tarballKey: `etcd-install (${RELEASE_PREFIX}[^ ]+)`,
 } as const;
 
@@ -74,11 +73,9 @@ function tooLarge({ aws }: AwsCluster, member: Member, excessBytes: number): Val
   };
 }
 
-/**
- * Whether user data must configure the Amazon Time Sync Service, because the image defaults to NTP servers on the
- * internet. False for Amazon Linux, which already uses it, and for custom AMIs, which are expected to.
- */
+/** Whether user data must switch the EC2 instance from internet NTP servers to the Amazon Time Sync Service. */
 function needsTimeServer({ aws: { image, amiId } }: AwsCluster): boolean {
+  // Amazon Linux already uses the service, and custom AMIs are expected to.
   return amiId === undefined && image !== "amazon-linux-2023";
 }
 
@@ -133,7 +130,7 @@ export function renderAdditions({ write_files: files, packages, runcmd }: CloudI
   return [unitFile("etcd-additions.service"), programFile(MACHINE.additionsScript, script), ...userFiles];
 }
 
-/** Renders the files that `up` copies to a machine over SSH, without etcd and the certificates. */
+/** Renders the env file, scripts and systemd units that `up` copies to a member's machine over SSH. */
 export function renderSshFiles(
   cluster: SshCluster,
   member: Member,
@@ -153,8 +150,7 @@ export function renderSshFiles(
 }
 
 /**
- * Renders a profile script for login shells, so that `etcdctl endpoint health` connects to the member on this machine
- * with its certificate.
+ * Renders `/etc/profile.d/etcdctl.sh`, which sets `ETCDCTL_*` variables so that etcdctl connects to the local member.
  */
 function renderEtcdctlProfile({ tls }: Pick<Cluster, "tls">, member: Member): MachineFile {
   const variables = [["ETCDCTL_ENDPOINTS", member.clientUrl]];

@@ -5,17 +5,14 @@ import { parseDocument, stringify, type YAMLMap, type YAMLSeq } from "yaml";
 import { packageRoot } from "../common/package-root";
 
 export interface MonitoredCluster {
-  /**
-   * Name of the cluster. Valid names need no escaping in a file name, YAML, PromQL, a regular expression or a template
-   * of Prometheus.
-   */
+  /** Name of the cluster. It is safe to use unescaped in file names, YAML, PromQL, regexes and Prometheus templates. */
   readonly name: string;
   /** The members to scrape. Each address is the HOST:PORT that serves `/metrics` over plain HTTP. */
   readonly members: readonly { readonly name: string; readonly address: string }[];
   readonly hasHourlyBackups: boolean;
   /**
-   * How long a rolling restart may leave the cluster without a quorum before an alert fires. Zero if the cluster
-   * tolerates the loss of a member.
+   * How long a planned member restart may leave the cluster without a quorum. The no-quorum alert waits at least this
+   * long. Zero for three or more members, which keep their quorum.
    */
   readonly plannedOutageMs: number;
 }

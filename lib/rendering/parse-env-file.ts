@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { ExternalError, tryOrUndefined } from "../common/errors";
 
-/** Reads the variables with which a member was started. @returns undefined if the file is missing or was damaged */
+/** Reads the variables in a member's env file. @returns undefined if the file is missing or invalid */
 export function readEnvFile(file: string): Map<string, string> | undefined {
   return tryOrUndefined(() => parseEnvFile(readFileSync(file, "utf8"), file));
 }

@@ -18,9 +18,8 @@ import { pythonText, quoteValue } from "./quoting";
 import { programFile, renderTemplate, textFile, unitFile } from "./template";
 
 /**
- * A script or systemd unit that EC2 instances download from the cluster's S3 bucket, because user data is limited to 16
- * KiB. Its content is the same for all clusters. Instances verify it against a checksum file, whose own hash is in
- * their user data.
+ * A script or systemd unit that EC2 instances download from the cluster's S3 bucket, because user data is limited to
+ * 16 KiB.
  */
 export interface Program extends MachineFile {
   readonly name: string;
@@ -37,6 +36,7 @@ let rendered: readonly Program[] | undefined;
  * The last entry is a file with the checksums of the preceding ones.
  */
 export function programs(): readonly Program[] {
+  // The content is the same for all clusters.
   return (rendered ??= renderPrograms());
 }
 
@@ -72,6 +72,7 @@ function renderPrograms(): Program[] {
     unitFile("etcd-restore.service"),
   ].map(asProgram);
 
+  // EC2 instances verify their downloads against this list, whose own hash is in their user data.
   const checksums = files.map(({ sha256, name }) => `${sha256}  ${name}\n`).join("");
   return [...files, asProgram(textFile(MACHINE.checksumFile, checksums))];
 }
@@ -136,8 +137,8 @@ export function installArguments(cluster: AwsCluster): string {
 }
 
 /**
- * Placeholder for the AWS account ID in the bucket name, which the instance replaces at run time. It cannot clash with
- * the rest of the name, because bucket names are lowercase.
+ * Placeholder for the AWS account ID in the S3 bucket name; a script on the EC2 instance fills it in. It is uppercase
+ * so that it cannot clash with the rest of the bucket name.
  */
 const ACCOUNT = "ACCOUNT";
 

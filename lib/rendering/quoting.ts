@@ -31,17 +31,18 @@ export function refuseUnwritable(values: Iterable<readonly [name: string, value:
 }
 
 /**
- * Quotes a value for env files, so that systemd and POSIX shells read the same. In double quotes, both remove a
- * backslash only before `"`, `\`, `$` and a backquote.
+ * Quotes a value if needed, so that it reads the same in a systemd env file and in a POSIX shell.
  *
  * @see https://www.freedesktop.org/software/systemd/man/latest/systemd.exec.html#EnvironmentFile=
  */
 export function quoteValue(value: string): string {
+  // In double quotes, systemd and shells remove a backslash only before these four characters.
   return PLAIN.test(value) ? value : `"${value.replace(/["\\$`]/g, "\\$&")}"`;
 }
 
-/** Returns the value as a Python string literal. Python supports all escapes of JSON. */
+/** Returns the value as a Python string literal. */
 export function pythonText(value: string): string {
+  // Python supports the escapes that JSON.stringify writes.
   return JSON.stringify(value);
 }
 

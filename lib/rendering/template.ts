@@ -26,8 +26,8 @@ type CompiledTemplate = (context: object) => string;
 const compiled = new Map<string, CompiledTemplate>();
 
 /**
- * Renders a file of `templates/` with the values of `context` and {@link MACHINE}. Missing values are errors. Values
- * are not escaped: the caller quotes them for their place in the text.
+ * Renders a Handlebars template from `templates/` with the values in `context` and the paths in {@link MACHINE}. Throws
+ * if a value is missing. Values are not escaped, so the caller must quote them.
  */
 export function renderTemplate(name: string, context: object = {}): string {
   const template = compiled.get(name) ?? compile(name);

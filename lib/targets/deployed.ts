@@ -15,7 +15,7 @@ export interface Tunnels {
 export interface RouteOptions {
   /** Use tunnels even if the members can be reached directly. */
   readonly isForced: boolean;
-  /** The connection to the members without tunnels. */
+  /** Options for connecting to the members directly, used to test whether tunnels are needed. */
   readonly connection: ClusterConnection;
   readonly signal: AbortSignal;
 }
@@ -26,22 +26,25 @@ export interface RouteOptions {
  */
 export interface DeployedTarget {
   /**
-   * Opens tunnels if no member can be reached directly. The caller must close them. Undefined if the target has no
-   * tunnels.
+   * Opens SSH or Session Manager tunnels to the members if needed, e.g. because none can be reached directly. The
+   * caller must close the tunnels. Undefined for local clusters.
    */
   readonly route:
     ((outputs: ClusterOutputs, options: RouteOptions) => Promise<Tunnels | undefined>) | undefined;
   /**
-   * Runs `use` while holding the cluster's lock. Undefined for the local and SSH targets, which cannot take the lock
-   * from `outputs` alone.
+   * Runs `use` while holding the lock that keeps other commands from changing the cluster. Undefined for local and SSH
+   * clusters, because taking their locks needs more information than `outputs` has.
    */
   readonly withLock:
     | (<T>(outputs: ClusterOutputs, options: OpenOptions, io: Progress, use: () => Promise<T>) => Promise<T>)
     | undefined;
-  /** Returns a command that shows why a member did not start. Undefined if the machines have no console. */
+  /** Returns the shell command that prints the console output of a member's EC2 instance. Defined only for AWS. */
   readonly consoleCommand: ((outputs: ClusterOutputs, memberName: string) => string) | undefined;
-  /** Returns where a local cluster's etcd binary is, to find the matching etcdctl and etcdutl. Empty if remote. */
+  /**
+   * Returns the path and version of a local cluster's etcd binary, so that the caller can find a matching etcdctl or
+   * etcdutl. Returns `{}` for AWS and SSH clusters.
+   */
   readonly installedEtcd: (cluster: Cluster) => Pick<ResolveEtcdOptions, "path" | "members">;
-  /** Returns the folder with the cluster's backups. Undefined if they are not on this machine. */
+  /** Returns a local cluster's backup folder. This property is undefined for the SSH and AWS targets. */
   readonly backupFolder: ((clusterName: string) => string) | undefined;
 }

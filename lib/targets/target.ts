@@ -20,14 +20,14 @@ import type { StateLocation } from "../terraform/state";
 export interface DeploymentTarget {
   readonly state: StateLocation;
   addStack(app: App): Promise<TerraformStack>;
-  /** The configuration files of a member, the main file first. */
+  /** Returns a member's rendered configuration files, starting with the main one. */
   memberFiles(name: string): readonly MemberFile[];
   /** Finds or downloads etcd and etcdutl for this machine, with the minor version that the definition asks for. */
   findTools(signal: AbortSignal, withoutPackage?: boolean): Promise<EtcdTools>;
   /**
-   * Connects to the cluster's machines, runs `use`, and disconnects.
+   * Runs `use` with a {@link Deployment}, through which it can inspect or change the cluster.
    *
-   * @param mode `change` holds the cluster's lock, which needs no quorum, while `use` runs; `read` takes no lock
+   * @param mode `change` locks the cluster while `use` runs, even without a quorum; `read` takes no lock
    * @throws {ExternalError} if another run has the lock
    */
   open<T>(
@@ -36,7 +36,10 @@ export interface DeploymentTarget {
     io: Io,
     use: (deployment: Deployment) => Promise<T>,
   ): Promise<T>;
-  /** Runs `use` with the cluster's backup store, without locking the cluster. It must be fast, as `verify` uses it. */
+  /**
+   * Runs `use` with the cluster's backup store, without locking the cluster. Opening the store must be fast, because
+   * `verify` calls this too.
+   */
   withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T>;
   /**
    * Returns the members' logs or, on AWS, the commands that show them. Needs neither the lock nor a quorum.
@@ -89,7 +92,7 @@ export interface OpenOptions extends DefinitionOptions, TimeLimit {
  * inside the callback of {@link DeploymentTarget.open}.
  */
 export interface Deployment {
-  /** Members whose machines cannot be reached. {@link preflight} does not fail because of them. */
+  /** Members whose machines do not respond to SSH, which {@link preflight} tolerates. Empty locally and on AWS. */
   readonly unreachable: readonly UnreachableMember[];
   /** etcd's member list as an earlier command saved it; undefined on AWS, where Terraform's state has the members. */
   readonly savedMembers: ClusterState["listed"] | undefined;
@@ -102,17 +105,17 @@ export interface Deployment {
   /** Reads the saved progress of the latest restore, finished or not; undefined if there is none. */
   readRestore(): Promise<Restore | undefined>;
   /**
-   * Returns the action that cancels an interrupted restore, and restarts the members that the restore has stopped. The
-   * local and SSH targets return {@link NO_WORK}, because `up` starts their stopped members anyway.
+   * Returns the action that cancels an interrupted restore and restarts the stopped members. Only AWS needs this
+   * action: other targets return {@link NO_WORK}, because `up` starts their stopped members anyway.
    */
   cancelRestore(restore: Restore): Work;
   /**
-   * Checks that the machines and the local CA files are ready for a deploy or restore. Call this before issuing
-   * certificates. It does not change the cluster.
+   * Checks the prerequisites of a deploy or restore, such as the local CA files, without changing the cluster. Call
+   * this before issuing certificates, because issuing would replace missing CAs with new ones.
    *
-   * @param isDryRun set by `restore --dry-run`. The SSH target then only warns about an etcd installation that
-   * cdktf-etcd does not manage, and downloads the etcd release to the local cache.
-   * @throws {UsageError | ExternalError} with all problems
+   * @param isDryRun set by `restore --dry-run`. Over SSH, an etcd installation that cdktf-etcd does not manage is then
+   * a warning instead of an error, and the etcd release is downloaded to the local cache.
+   * @throws {UsageError | ExternalError} if a check fails
    */
   preflight(isDryRun?: boolean): Promise<void>;
   /** Reads the cluster's current state, from which changes are planned. Read-only; call {@link preflight} first. */
@@ -127,7 +130,7 @@ export interface Deployment {
   /**
    * Returns an object that installs renewed certificates on the members; undefined on AWS, where a deploy does that.
    *
-   * @throws {UsageError} if `pki/` has different CAs from the members, or older certificates
+   * @throws {UsageError} on the SSH target, if `pki/` has different CAs from the members, or older certificates
    */
   certificates(): MemberCertificates | undefined;
 }
@@ -143,7 +146,7 @@ export interface MemberCertificates {
 }
 
 export interface SurveyRequest {
-  /** The command that is running. `roll` changes members, but no infrastructure. */
+  /** The running command: `up` deploys the whole definition, and `roll` restarts or replaces members one at a time. */
   readonly command: "up" | "roll";
   /** Members to restart even if nothing has changed. */
   readonly restart: readonly string[] | "all";
@@ -164,17 +167,22 @@ type Scope =
   | { readonly scope: "infrastructure"; readonly machines: undefined };
 
 export type Survey = Scope & {
-  /** The observed state of the cluster. If members on AWS are unreachable, it is derived from Terraform's plan. */
+  /** The cluster's current and desired members. If AWS members are unreachable, this comes from Terraform's plan. */
   readonly clusterState: ClusterState;
-  /** Names of the members that must leave etcd first, because the infrastructure change destroys their machines. */
+  /** Names of the members to remove from etcd before Terraform destroys their EC2 instances. */
   readonly leaving: readonly string[];
-  /** The etcd users that members need if authentication is enabled; undefined if they need none. */
+  /**
+   * The etcd users with which members log in if authentication is on. Undefined if cdktf-etcd does not manage these
+   * users, and before the first deploy on AWS.
+   */
   readonly users: MemberUsers | undefined;
-  /** Lists the database files on this machine from which `restore` can recover lost data, the latest first. */
+  /**
+   * Lists a local cluster's database files, newest first, as possible sources for `restore`. Empty on other targets.
+   */
   readonly databases: () => readonly string[];
   /**
-   * Plans the target-specific actions around the member changes in `steps`, such as applying Terraform's plan or
-   * cleaning up. Returns the actions without running them.
+   * Returns the actions to run before and after the member changes in `steps`, such as applying Terraform's plan and
+   * cleaning up.
    *
    * @param clusterState the observed state, including which members are corrupt and which must restart
    * @throws {UsageError | ExternalError} if this target cannot carry out the steps safely
@@ -202,12 +210,9 @@ export interface Work<Input = void> {
 export const NO_WORK: Work<unknown> = { summary: [], notes: [], resources: [], run: () => undefined };
 
 export interface Preparation {
-  /**
-   * The action that runs before members are added or restarted, e.g. applying Terraform's plan. On AWS, members whose
-   * instances it destroys are removed from etcd first.
-   */
+  /** The action that prepares the machines before members are added or restarted, e.g. by applying Terraform's plan. */
   readonly infrastructure: Work;
-  /** The action that runs after all member changes, e.g. to clean up removed members. It gets the latest state. */
+  /** The action that runs after all member changes, with the resulting cluster state, e.g. to clean up old machines. */
   readonly cleanUp: Work<ClusterState>;
   /** Returns a line for the user that describes a planned change to one member, such as a restart. */
   describe(step: Step): string;

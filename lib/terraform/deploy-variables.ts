@@ -10,22 +10,22 @@ export const OUTPUTS_VARIABLE = "CDKTF_ETCD_OUTPUTS";
 export const TIMEOUT_VARIABLE = "CDKTF_ETCD_TIMEOUT";
 
 /**
- * Environment variable in which a local cluster's Terraform provisioner passes its `triggers_replace` value to `up`.
- * `up` saves the value, so that the next synthesis can reuse it if nothing has changed.
+ * Environment variable through which Terraform passes a local cluster's `triggers_replace` value to `up`. `up` saves
+ * the value for the next synthesis, so that the plan is empty if nothing has changed.
  */
 export const TRIGGER_VARIABLE = "CDKTF_ETCD_TRIGGER";
 
 /**
- * Environment variable in which a local cluster's Terraform provisioners pass their stack's ID, as JSON. With it, `up`
- * and `down` refuse a definition file that now describes a different cluster.
+ * Environment variable through which Terraform passes a local cluster's stack ID, as JSON, to `up` and `down`. They use
+ * the ID to check that the definition file still describes the same cluster.
  */
 export const STACK_ID_VARIABLE = "CDKTF_ETCD_STACK_ID";
 
-/** Whether this process is the `up` that `cdktf deploy` runs for a local cluster. */
+/** Whether Terraform started this process, as it does to run `cdktf-etcd up` during a local `cdktf deploy`. */
 export const isRunByTerraform = (): boolean => process.env[TRIGGER_VARIABLE] !== undefined;
 
 /**
- * Terraform variable that turns off the checks that stop a plan from deleting members. `up` and `roll` set it, because
- * they remove those members from etcd first.
+ * Terraform variable that allows a plan to delete members' instances and volumes. `up` and `roll` set it, because they
+ * remove the members from etcd first.
  */
 export const REMOVES_MEMBERS_VARIABLE = "cdktf_etcd_removes_members";

@@ -2,7 +2,7 @@
 import { quotedCommand } from "../common/advice";
 
 interface KnownError {
-  /** Pattern that recognizes the error in Terraform's output. Line breaks there are first replaced with spaces. */
+  /** Pattern that recognizes the error in Terraform's output, after that output has been joined into one line. */
   readonly pattern: RegExp;
   readonly remedy: string;
 }
@@ -12,7 +12,7 @@ const PERMISSIONS = "docs/aws-permissions.md of cdktf-etcd";
 const WHO_AM_I = "`aws sts get-caller-identity` shows the active AWS identity";
 
 /**
- * Advice for errors of RunInstances and exhausted quotas.
+ * Advice for AWS errors about capacity, unavailable instance types, throttling and quotas.
  * @see https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html
  */
 const CAPACITY_ADVICE: readonly KnownError[] = [
@@ -61,7 +61,7 @@ const CAPACITY_ADVICE: readonly KnownError[] = [
   },
 ];
 
-/** Advice for names, addresses, IDs and keys that AWS does not accept. */
+/** Advice for AWS errors about resources that already exist, are missing or are unusable, e.g. a taken bucket name. */
 const CONFLICT_ADVICE: readonly KnownError[] = [
   {
     pattern: /BucketAlreadyExists/,
@@ -101,7 +101,7 @@ const CONFLICT_ADVICE: readonly KnownError[] = [
   },
 ];
 
-/** Returns all known errors with their advice. The first match applies, so specific patterns come first. */
+/** Returns the known Terraform and AWS errors with their advice. Specific ones come first, as the first match wins. */
 const allAdvice = (): readonly KnownError[] => [
   {
     // prevent_destroy is only set on instances, or AWS rejected the request.

@@ -62,7 +62,7 @@ export interface ResourceValues {
   readonly disable_api_termination?: boolean;
 }
 
-/** Text by which Terraform's warning about a stopped EC2 instance is recognized, so that it is shown to the user. */
+/** Phrase that identifies the warning about a stopped EC2 instance in Terraform's output. */
 export const NOT_RUNNING = "is not running";
 
 export interface TerraformDiagnostic {

@@ -12,14 +12,14 @@ import { runProgram } from "../common/run-program";
 import { failureAdvice } from "./failure-advice";
 import { terraformBinary } from "./terraform-binary";
 
-/** Where Terraform stores the state of a stack. */
+/** Where a cluster's deployment state is stored, such as a Terraform state file, with methods to read it. */
 export interface StateLocation {
   /** The state's location as shown in messages, such as a file path or an S3 URL. */
   readonly name: string;
   /** Whether reading the state needs the network and credentials. */
   readonly isRemote: boolean;
   /**
-   * Reads the description of the deployed cluster (in Terraform, a stack output); undefined if nothing is deployed.
+   * Reads the JSON that describes the deployed cluster, such as its members; undefined if nothing is deployed.
    *
    * @throws {ExternalError} if the state cannot be read
    */
@@ -43,12 +43,12 @@ type State = { readonly outputs?: Outputs; readonly resources?: readonly StateRe
 export type Outputs = Readonly<Record<string, { readonly value?: unknown } | undefined>>;
 
 /**
- * How long to wait until a state file is valid JSON. Terraform does not replace the file atomically, so a command that
- * runs during a deploy may read an incomplete state.
+ * How long to retry reading a state file that is not valid JSON. Terraform does not write the file atomically, so it
+ * can be incomplete during a deploy.
  */
 const WRITE_TIMEOUT_MS = 2000;
 
-/** Timeout for reading a remote state. If S3 does not respond, Terraform retries for minutes. */
+/** Timeout for reading a remote state. Without it, Terraform would retry for minutes if S3 does not respond. */
 const REMOTE_TIMEOUT_MS = 60_000;
 
 const clusterOutput = (outputs: Outputs): unknown => outputs[CLUSTER_OUTPUT]?.value;
@@ -104,9 +104,8 @@ export function parseOutputJson(text: string, origin: string, remedy: string): u
 }
 
 /**
- * Returns a reader for a Terraform state in S3. It runs `terraform state pull`, and so uses the same credentials as a
- * deploy. Terraform runs in a temporary folder with only the backend configuration, so no synthesized stack or provider
- * is needed.
+ * Returns a reader for a Terraform state in S3. It runs `terraform state pull`, so that it uses the same credentials as
+ * a deploy.
  */
 export function stateInBucket({ bucket, key, region }: AwsState): StateLocation {
   const name = `s3://${bucket}/${key}`;
@@ -114,6 +113,7 @@ export function stateInBucket({ bucket, key, region }: AwsState): StateLocation 
   return { name, isRemote: true, ...readersOf(read) };
 
   async function read(): Promise<State> {
+    // This folder holds only the backend configuration, so no synthesized stack or provider is needed.
     const folder = await mkdtemp(join(tmpdir(), "cdktf-etcd-state-"));
     try {
       const backend = { terraform: { backend: { s3: { bucket, key, region } } } };

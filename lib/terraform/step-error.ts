@@ -9,8 +9,8 @@ const VARIABLE = "CDKTF_ETCD_ERROR_FILE";
 const FILE = "step-error.txt";
 
 /**
- * Returns an environment variable to pass to Terraform. It makes a cdktf-etcd command that fails in a provisioner save
- * its error message to a file in `folder`.
+ * Returns the environment variable that tells cdktf-etcd commands in Terraform provisioners where to save their error
+ * message. It points to a file in `folder`.
  */
 export const stepEnvironment = (folder: string): NodeJS.ProcessEnv => ({ [VARIABLE]: resolve(folder, FILE) });
 

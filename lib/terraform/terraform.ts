@@ -24,7 +24,7 @@ import { terraformBinary } from "./terraform-binary";
 /** How many of Terraform's last plain-text (non-JSON) output lines are kept, to print them if it fails. */
 const KEPT_LINES = 60;
 
-/** The message to print for each Terraform command if it is silent for some time. */
+/** The progress messages to print while `terraform init` or `terraform plan` has produced no output yet. */
 const WAITING: Readonly<Record<string, string>> = {
   init: "waiting for Terraform to install and start its providers",
   plan: "waiting for Terraform to read the deployed resources",
@@ -34,7 +34,7 @@ const LONG_SILENCE_MS = 2000;
 /** How often Terraform's log file is polled for new lines to print. */
 const OUTPUT_INTERVAL_MS = 50;
 
-/** Time after which the creation of an instance is reported as slow. Most instances start within half a minute. */
+/** The time after which creating an EC2 instance is reported as slow. Most start within half a minute. */
 const SLOW_INSTANCE_MS = 40_000;
 
 /**
@@ -49,13 +49,12 @@ const WITHOUT_REASON = ["local-exec provisioner error", "execution halted"];
  */
 const PROTECTED = "Instance cannot be destroyed";
 
-/**
- * Terraform warnings that are not printed. The check blocks warn about members that need an update, which cdktf-etcd
- * reports itself. The remaining warnings are about options that it uses on purpose, such as `-target`.
- */
+/** The summaries of Terraform warnings that are expected, and therefore hidden from the user. */
 const SUPPRESSED_WARNINGS = [
+  // The check blocks warn about members that need an update, which cdktf-etcd reports itself.
   "Check block assertion failed",
   "Check block assertion known after apply",
+  // cdktf-etcd uses `-target` on purpose.
   "Resource targeting is in effect",
   "Applied changes may be incomplete",
   // Version 5 of the AWS provider does not have the successor of the block `network_interface`.
@@ -72,8 +71,8 @@ interface TerraformOptions {
   /** Print everything that Terraform prints. @default false */
   readonly verbose?: boolean;
   /**
-   * Interrupts Terraform, which then saves its state. If the plan deletes nothing, Terraform first finishes creating
-   * its new resources.
+   * Stops Terraform gracefully when aborted, so that it saves its state. An apply that deletes nothing is allowed to
+   * finish creating its resources first.
    */
   readonly signal: AbortSignal;
   readonly onLine: (line: string) => void;
@@ -90,7 +89,7 @@ export interface Plan {
 /** Runs Terraform or OpenTofu for a synthesized stack. */
 export class Terraform {
   private readonly binary = terraformBinary();
-  /** Messages that must not be printed again. For example, `apply` repeats the warnings of `plan`. */
+  /** The messages printed so far, kept to suppress duplicates such as a `plan` warning that `apply` repeats. */
   private readonly reported = new Set<string>();
   private readonly runFolder: string;
   private readonly planFile: string;
@@ -291,8 +290,8 @@ export class Terraform {
   }
 
   /**
-   * Returns a hint that AWS may lack capacity if an EC2 instance is slow to create, at most once. The AWS provider
-   * retries capacity errors silently, so the user would otherwise see no reason for the delay.
+   * Returns a one-time hint that AWS may lack capacity, if creating an EC2 instance is slow. The hint is needed because
+   * the AWS provider retries capacity errors silently.
    */
   private slowInstanceHint({
     action,
@@ -318,7 +317,7 @@ export class Terraform {
     return this.once(`${label}: ${summary}${place}`, ...details.filter((line) => line !== ""));
   }
 
-  /** Returns the lines the first time, and an empty list after that, so that they are printed only once. */
+  /** Suppresses duplicate messages: returns `lines` if they are new, or an empty list if they were seen before. */
   private once(...lines: readonly string[]): readonly string[] {
     const key = lines.join("\n");
     if (this.reported.has(key)) return [];

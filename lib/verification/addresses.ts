@@ -12,7 +12,7 @@ export function isLoopback(host: string): boolean {
   return loopback.check(host, version === 6 ? "ipv6" : "ipv4");
 }
 
-/** Whether this is the wildcard address, on which servers listen but to which clients cannot connect. */
+/** Whether the host is a wildcard listen address: `0.0.0.0` or `::`. */
 export function isUnspecified(host: string): boolean {
   return /^(?:0\.0\.0\.0|::|0:0:0:0:0:0:0:0)$/.test(host);
 }

@@ -21,8 +21,8 @@ import type { TemporaryKeys } from "./temporary-keys";
 export type Outcome = "passed" | "warned" | "failed" | "skipped";
 
 /**
- * The machine-readable category of a health check's finding: either the reason why a request to etcd failed, or one of
- * the values below. etcd's alarms NOSPACE and CORRUPT are reported as `no-space` and `corrupt`.
+ * The machine-readable category of a health check's finding, such as `unreachable`, `different-data`, `no-space`
+ * (etcd's NOSPACE alarm) or `corrupt` (its CORRUPT alarm).
  */
 export type FindingKind =
   | ProblemKind
@@ -48,13 +48,13 @@ export interface Finding {
    * @default - no category
    */
   readonly kind?: FindingKind | undefined;
-  /** The affected endpoint; `undefined`: the whole cluster. */
+  /** The endpoint that this finding is about; `undefined` if it is about the whole cluster. */
   readonly endpoint?: Endpoint | undefined;
   /** What the check found, as one sentence without a final period. */
   readonly reason: string;
   /** What the operator should do about the finding. */
   readonly remedy?: string | undefined;
-  /** Whether waiting cannot fix the failure. If so, `waitUntilHealthy` gives up. */
+  /** Whether this failure is permanent, so that `waitUntilHealthy` gives up instead of retrying. */
   readonly permanent?: boolean | undefined;
 }
 
@@ -73,8 +73,8 @@ export const skipped = (reason: string, endpoint?: Endpoint): Finding => ({
 export const notApplicable = (reason: string): Finding => ({ ...skipped(reason), kind: "not-applicable" });
 
 /**
- * Creates the finding for a security check that could not be completed. The final report shows it as a warning, or as
- * skipped if any check has failed.
+ * Creates the "could not be checked" finding for a security check, for example after a timeout. The report shows it as
+ * a warning if no check has failed, and as skipped otherwise.
  */
 export const unfinished = (
   reason: string,
@@ -97,8 +97,8 @@ export const permanentFailure = (reason: string, remedy?: string, endpoint?: End
 });
 
 /**
- * A member that is being verified: its client, and its responses to the requests that all health checks share. Each
- * request is sent at most once. Failures are returned as values, so the promises never reject.
+ * An etcd member under verification, with its client and its cached responses, which all health checks share. A failed
+ * request resolves to an error value instead of rejecting.
  */
 export interface CheckedMember {
   readonly endpoint: Endpoint;
@@ -130,7 +130,7 @@ export interface CheckContext extends HashOptions, ProbeOptions {
   readonly signal: AbortSignal | undefined;
 }
 
-/** One check of a cluster. `checks/index.ts` lists all checks. */
+/** One health check of a cluster. `checks/index.ts` lists the checks that `verify` offers. */
 export interface Check {
   /** The check's stable kebab-case ID, used in machine-readable output and to select or skip the check. */
   readonly id: string;
@@ -139,7 +139,7 @@ export interface Check {
   /** Returns why the check does not apply; `undefined` if it does. */
   readonly skip?: (context: CheckContext) => string | undefined;
   /**
-   * Performs the check and returns its findings. Problems of the cluster are findings too, so a rejection means a bug.
+   * Runs the check and returns its findings. It must report cluster problems as findings instead of throwing.
    * All checks run in parallel, except the data consistency check, which runs last.
    */
   readonly run: (context: CheckContext) => Promise<Finding[]>;
@@ -220,7 +220,10 @@ export function checkEach(
   });
 }
 
-/** Creates the `run` function of a check that compares the members that respond. The check is skipped if none does. */
+/**
+ * Wraps `check` as a health check's `run` function, which calls it once with all responding members. If no member
+ * responds, the result is a `skipped` finding.
+ */
 export function checkTogether(
   check: (members: RespondingMember[], context: CheckContext) => Finding[] | Promise<Finding[]>,
 ): Check["run"] {
@@ -254,8 +257,7 @@ export async function allMetrics({ members }: CheckContext): Promise<Metrics[]> 
 }
 
 /**
- * Probes the peer ports of each responding member, runs `check` on the results, and returns all findings. A member that
- * answers with a login or permission error counts as responding.
+ * Probes the peer ports of each responding member, runs `check` on the results, and returns all findings.
  *
  * @param ifUnknown creates the finding for a member whose peer URLs are unknown
  */
@@ -265,6 +267,7 @@ export function checkPeerPorts(
   ifUnknown: (reason: string) => Finding = skipped,
 ): Promise<Finding[]> {
   return checkAll(context, async ({ status, peers }) => {
+    // A member that answers with a login or permission error counts as responding.
     if (isSilent(await status)) return noResponse;
     const ports = await peers();
     return ports.length === 0 ? ifUnknown("its peer URLs are unknown") : check(ports);

@@ -8,8 +8,8 @@ import { probeTls } from "./probes/tls-handshake";
 import type { Session } from "./session";
 
 /**
- * Starts requesting a member's status and member list, and returns the pending responses for the health checks to
- * share. Metrics and TLS handshakes are requested only when a check first needs them.
+ * Creates the object through which all health checks share one member's responses. It requests the status and member
+ * list immediately, and metrics and TLS handshakes on first use.
  */
 export function askMember(client: MemberClient, session: Session, options: ClusterConnection): CheckedMember {
   const { endpoint } = client;

@@ -12,7 +12,7 @@ export type ClusterEndpoints =
       readonly expectation?: undefined;
     }
   | {
-      /** The expected cluster, with an endpoint for each member. */
+      /** A description of how the cluster should look, including each member's endpoint to connect to. */
       readonly expectation: ClusterExpectation;
       readonly endpoints?: undefined;
     };
@@ -20,7 +20,7 @@ export type ClusterEndpoints =
 /** The cluster to check, and how to connect to it. */
 export type ClusterConnection = ClusterEndpoints & {
   /**
-   * Timeout of a single call in milliseconds, at most an hour. Requests to all endpoints run in parallel.
+   * The timeout of a single request to etcd, in milliseconds; at most an hour.
    * @default 5000
    */
   readonly callTimeoutMs?: number | undefined;
@@ -30,9 +30,8 @@ export type ClusterConnection = ClusterEndpoints & {
    */
   readonly tls?: TlsOptions | undefined;
   /**
-   * Whether the cluster may be in a private network that this machine cannot reach. If so, and no endpoint can be
-   * reached, the cluster is reported as `unreachable` instead of `unhealthy`. An endpoint counts as unreachable even if
-   * a non-etcd server, such as a proxy, answers. Connections to peer ports time out after one second.
+   * Whether the cluster may be in a private network that this machine cannot reach. If so, the verdict is `unreachable`
+   * instead of `unhealthy` when no endpoint can be reached.
    * @default false
    */
   readonly privateNetwork?: boolean | undefined;
@@ -49,7 +48,7 @@ export type ClusterConnection = ClusterEndpoints & {
    */
   readonly tunnelFailure?: ((endpoint: string) => TunnelFailure | undefined) | undefined;
   /**
-   * User for all requests, if authentication is enabled.
+   * The etcd user to log in as, if authentication is enabled.
    * @default - none, or the common name of the client certificate
    */
   readonly user?: UserCredentials | undefined;
@@ -76,8 +75,8 @@ export interface BackupReport {
     readonly name: string;
     readonly time: Date;
     /**
-     * The result of the backup's integrity check. `unchecked`: it is too large to verify its checksum, but is not
-     * truncated.
+     * The result of the backup's integrity check. `unchecked` means that the backup is too large to verify its
+     * checksum, and has passed only a test for truncation.
      */
     readonly state: "whole" | "broken" | "no-checksum" | "unchecked";
   };
@@ -86,8 +85,8 @@ export interface BackupReport {
 }
 
 /**
- * The default timeout of one call, the same as etcdctl's `--command-timeout`. On a busy machine, healthy members have
- * taken more than 2 s to respond.
+ * The default timeout of one etcd request, the same as etcdctl's `--command-timeout`. It is not shorter, because
+ * healthy members on a busy machine have taken more than 2 s to respond.
  */
 export const defaultCallTimeoutMs = 5000;
 /**
@@ -157,16 +156,16 @@ export interface ClusterExpectation {
    */
   readonly joining?: readonly ExpectedMember[] | undefined;
   /**
-   * The etcd users that the members log in as to take backups and join the cluster. If authentication is enabled, each
-   * must have the root role and no password.
+   * The etcd users that the members log in as to take backups and, on AWS, to join the cluster. If authentication is
+   * enabled, each must have the root role and no password.
    * @default - none
    */
   readonly memberUsers?: readonly string[] | undefined;
   /** Whether etcd authentication should be enabled (`true`) or disabled (`false`). @default - not compared */
   readonly auth?: boolean | undefined;
   /**
-   * Whether the `roll` command (a rolling update) has yet to apply the definition. If so, a cluster that does not match
-   * {@link auth} or {@link release} gets a warning instead of a failure.
+   * Whether configuration changes are still waiting for a rolling update (the `roll` command). If so, a mismatch in
+   * {@link auth} or {@link release} is a warning instead of a failure.
    * @default false
    */
   readonly isRollPending?: boolean | undefined;
@@ -181,8 +180,8 @@ export interface ClusterExpectation {
 }
 
 /**
- * The advice to show for each validity problem of a member's certificate. The key `client` holds the advice for a
- * client certificate that has expired or expires soon.
+ * The advice to show for each kind of certificate problem. `client` is for an expired or expiring client certificate;
+ * the other keys are for the members' certificates.
  */
 export type CertificateRemedies = {
   readonly [Fault in "expired" | "not-yet-valid" | "outdated-ca" | "client"]?: string | undefined;

@@ -26,7 +26,7 @@ export interface StatusProblem {
   /** A description of the problem for people. The wording may change. */
   readonly message: string;
   readonly remedy: string | undefined;
-  /** The original error message from the etcd client library. */
+  /** The underlying technical error, usually the message from the etcd client library. */
   readonly detail: string;
 }
 
@@ -82,7 +82,7 @@ export interface VerificationReport {
    * @default - none
    */
   readonly certificates?: readonly CertificateExpiry[] | undefined;
-  /** When the latest backup was taken. @default - there is none, or backups were not checked */
+  /** When the latest backup was taken. @default - no backup was found, or backups were not checked */
   readonly latestBackupAt?: Date | undefined;
   readonly startedAt: Date;
   readonly tookMs: number;
@@ -96,8 +96,8 @@ export interface PrinterOptions {
    */
   readonly color?: boolean | undefined;
   /**
-   * Width of the terminal in columns; 0 if unknown.
-   * @default 100
+   * Width of the terminal in columns, at which messages are wrapped. 0 selects the default.
+   * @default - 100 for a verification report, and no wrapping for the status table
    */
   readonly columns?: number | undefined;
   /**

@@ -73,8 +73,8 @@ export async function withSession<T>(
 }
 
 /**
- * Improves a connection error with details from `options`: why the endpoint's tunnel failed, or how to start the member
- * if it refuses connections.
+ * Returns a more helpful version of a connection error. It says why the tunnel to the endpoint failed, how to start a
+ * stopped member, or how to see its logs, where these apply.
  */
 function withKnownCause(
   problem: EndpointProblem,

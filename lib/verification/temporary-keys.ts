@@ -8,8 +8,8 @@ export const verificationPrefix = "/cdktf-etcd/verify/";
 export const randomKeyPrefix = (): string => `${verificationPrefix}${randomBytes(8).toString("hex")}/`;
 
 /**
- * The lease TTL of the test keys that `verify` writes, as a multiple of the request timeout. The keys are read back
- * only after the write to the slowest member has ended, which can take several timeouts.
+ * The lease TTL of the test keys that `verify` writes, as a multiple of the request timeout. It is long, because the
+ * keys must still exist when they are read back, and a slow member can delay that by several timeouts.
  */
 const TTL_IN_CALL_TIMEOUTS = 12;
 

@@ -160,7 +160,7 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
   };
 }
 
-/** The report of a check without its overall outcome, which also depends on the other checks. */
+/** The results of one check, before its overall outcome (passed, warned, failed or skipped) is determined. */
 type CheckRun = Omit<CheckReport, "outcome">;
 
 async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> {
@@ -188,13 +188,13 @@ async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> 
 }
 
 /**
- * Returns the checks with their overall outcome, which is the worst of their results. A "could not be checked" result
- * becomes a warning, unless any check has failed: such warnings would distract from the cause, such as a lost quorum.
- * With `strict`, warnings become failures.
+ * Gives each check its overall outcome, which is the worst of its results. With `strict`, warnings count as failures.
  */
 function withFinalOutcomes(runs: readonly CheckRun[], { strict = false }: VerifyOptions): CheckReport[] {
   const hasFailed = runs.some(({ results }) => results.some(({ outcome }) => outcome === "failed"));
   const finalResult = (result: CheckResult): CheckResult => {
+    // A "could not be checked" result becomes a warning only if no check has failed. Otherwise, such warnings would
+    // distract from their cause, for example a lost quorum.
     const isWarning = result.outcome === "warned" || (result.kind === "unfinished" && !hasFailed);
     if (!isWarning) return result;
     return { ...result, outcome: strict ? "failed" : "warned" };
@@ -207,8 +207,8 @@ function withFinalOutcomes(runs: readonly CheckRun[], { strict = false }: Verify
 }
 
 /**
- * Corrects findings that say "does not respond" about a member that did respond, but with a login or permission error.
- * Their message becomes "requires a user who can read the status".
+ * Replaces the message "does not respond" with "requires a user who can read the status" for members that returned a
+ * login or permission error.
  */
 async function explainSkipped(findings: readonly Finding[], { facts }: CheckContext): Promise<Finding[]> {
   const rejecting = (await facts).filter(({ status }) => !status.ok && isAboutUser(status.problem.kind));

@@ -9,7 +9,7 @@ export interface ProgressEvent {
   /** Name of the member, or its endpoint if it has none. */
   readonly member: string;
   readonly endpoint: string;
-  /** `healthy`, or the problem, for example `connection refused`. */
+  /** The member's state as display text: `"healthy"`, or a problem such as `"connection refused"`. */
   readonly state: string;
   readonly healthy: boolean;
   readonly elapsedMs: number;
@@ -22,8 +22,8 @@ export type WaitOptions = VerifyOptions & {
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long to wait if no endpoint can be reached, in milliseconds. Applies only with `privateNetwork`. Waiting longer
-   * would not help if this machine has no access to the network.
+   * With `privateNetwork`, gives up after this many milliseconds if no endpoint has been reached. This avoids waiting
+   * for the full `timeoutMs` on a machine without access to that network.
    * @default - as long as `timeoutMs`
    */
   readonly unreachableAfterMs?: number | undefined;
@@ -71,7 +71,7 @@ export async function waitUntilHealthy(options: WaitOptions): Promise<Verificati
 
 interface Deadlines {
   readonly until: number;
-  /** When to give up if no endpoint has been reached. Once one is reached, this is set to the overall deadline. */
+  /** The `performance.now()` time at which to give up if no endpoint has been reached by then. */
   unreachableUntil: number;
 }
 
@@ -84,7 +84,7 @@ function deadlinesOf(options: WaitOptions): Deadlines {
   return { until, unreachableUntil: now + Math.min(timeoutMs, options.unreachableAfterMs ?? timeoutMs) };
 }
 
-/** Polls the status of all members until each is healthy or the time is up. */
+/** Polls the members' status until each reports a leader or an authentication error, or the deadline passes. */
 async function pollUntil(
   session: Session,
   report: Reporter,
@@ -101,6 +101,7 @@ async function pollUntil(
       };
     });
     const answers = await untilAborted(Promise.all(round), options.signal);
+    // Once an endpoint has been reached, only the overall deadline applies.
     if (answers.some(({ reached }) => reached)) deadlines.unreachableUntil = deadlines.until;
 
     const left = deadlines.unreachableUntil - performance.now();

@@ -19,12 +19,12 @@ export const expiresAt = (certificate: X509Certificate): Date => new Date(certif
 export const BACKDATED_MS = 3_600_000;
 
 /**
- * Returns a certificate's lifetime in milliseconds: its validity period minus the hour by which cdktf-etcd backdates
- * certificates. If less than a minute would remain, returns the whole period, because cdktf-etcd never issues such
- * short-lived certificates.
+ * Returns a certificate's lifetime in milliseconds, not counting the hour by which cdktf-etcd backdates it. A
+ * certificate that is valid for under 61 minutes is treated as not backdated.
  */
 export function lifetimeOf(certificate: X509Certificate): number {
   const validMs = +expiresAt(certificate) - +validFrom(certificate);
+  // cdktf-etcd never issues a certificate for less than a minute, so it did not backdate one that is this short.
   return validMs < BACKDATED_MS + 60_000 ? validMs : validMs - BACKDATED_MS;
 }
 
@@ -33,9 +33,9 @@ export const daysUntil = (end: Date, now: Date): number =>
   Math.floor((end.getTime() - now.getTime()) / DAY_MS);
 
 /**
- * When the certificate is due for renewal: `soonMs` before it expires, or at the start of the last third of its
- * lifetime if that is later, like cert-manager
- * (https://cert-manager.io/docs/usage/certificate/#reissuance-triggered-by-expiry-renewal).
+ * Returns when the certificate is due for renewal: `soonMs` before it expires, but no earlier than two thirds into its
+ * lifetime. The two thirds come from cert-manager:
+ * https://cert-manager.io/docs/usage/certificate/#reissuance-triggered-by-expiry-renewal
  */
 export function renewalOf(certificate: X509Certificate, soonMs = EXPIRES_SOON_MS): Date {
   return new Date(+expiresAt(certificate) - Math.min(soonMs, lifetimeOf(certificate) / 3));
@@ -65,7 +65,7 @@ function shortName(distinguishedName: string): string {
 export const issuerOf = (certificate: X509Certificate): string => shortName(certificate.issuer);
 export const subjectOf = (certificate: X509Certificate): string => shortName(certificate.subject);
 
-/** The host names and addresses in the certificate. */
+/** Returns the DNS names and IP addresses among the certificate's subject alternative names. */
 export function namesOf(certificate: X509Certificate): string[] {
   return (certificate.subjectAltName ?? "")
     .split(", ")
@@ -77,7 +77,7 @@ export function namesOf(certificate: X509Certificate): string[] {
 export const canonicalName = (name: string): string =>
   isIPv6(name) ? new URL(`http://[${name}]`).hostname.slice(1, -1) : name;
 
-/** The curves that etcd supports for certificates of CAs, as a map from OpenSSL's names to NIST's. */
+/** Maps OpenSSL's name to NIST's name for each elliptic curve that is supported for a CA's key. */
 export const CURVES: Readonly<Record<string, string>> = {
   prime256v1: "P-256",
   secp384r1: "P-384",

@@ -8,7 +8,7 @@ import { validFrom, daysUntil, expiresAt, isSignedBy, issuerOf, keyOf, namesOf, 
 export interface Fault {
   /** What is wrong with the certificate. `outdated-ca`: a CA in its chain has expired, or is not yet valid. */
   readonly kind: "unknown-ca" | "outdated-ca" | "expired" | "not-yet-valid" | "wrong-name" | "unsuitable";
-  /** A description that is meant to follow the name of the certificate: `expired on …`. */
+  /** What is wrong, worded to complete the sentence "the certificate …", such as `expired on …`. */
   readonly message: string;
 }
 
@@ -17,7 +17,7 @@ const USAGES = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2
 const ANY_USAGE = "2.5.29.37.0";
 export type Usage = keyof typeof USAGES;
 
-/** The CAs that the other side of a connection trusts. */
+/** The trusted CAs against which a certificate is validated. */
 export interface Trust {
   readonly authorities: readonly X509Certificate[];
   /** How messages name these CAs, for example `the CA in ca.crt`. */
@@ -87,12 +87,13 @@ function nameFault(certificate: X509Certificate, hosts: readonly string[]): Faul
 }
 
 /**
- * Describes the required usages that a certificate lacks, such as `lacks the extended key usage clientAuth`;
- * `undefined` if it has all of them. Without the extension, a certificate can be used for everything.
+ * Returns a message such as `lacks the extended key usage clientAuth`, or `undefined` if the certificate allows all
+ * `required` usages.
  */
 export function missingUsages({ keyUsage }: X509Certificate, required: readonly Usage[]): string | undefined {
   // `undefined` if there are none, unlike in Node's types.
   const usages = keyUsage as string[] | undefined;
+  // A certificate without the extended key usage extension can be used for everything.
   if (usages === undefined || usages.includes(ANY_USAGE)) return undefined;
   const missing = required.filter((usage) => !usages.includes(USAGES[usage]));
   return missing.length === 0 ? undefined : `lacks the extended key usage ${joinAnd(missing)}`;
@@ -106,9 +107,8 @@ const MIN_RSA_BITS = 2048;
 const SHORT_CURVE = /1\d\d|224/;
 
 /**
- * Maps the DER-encoded OIDs of insecure signature algorithms to their hash names. Go, and therefore etcd, rejects them
- * (https://go.dev/doc/go1.18#sha1). Certificates are searched for these bytes, because Node before 24.9 does not expose
- * the signature algorithm.
+ * The insecure signature algorithms that Go, and therefore etcd, rejects (https://go.dev/doc/go1.18#sha1). Maps each
+ * algorithm's DER-encoded OID to the name of its hash.
  */
 const BROKEN_SIGNATURES = {
   "\x2a\x86\x48\x86\xf7\x0d\x01\x01\x04": "MD5",
@@ -121,6 +121,7 @@ function weaknessOf(certificate: X509Certificate): string | undefined {
   if (modulusLength < MIN_RSA_BITS || SHORT_CURVE.test(namedCurve)) {
     return `has a key that is too short: ${keyOf(certificate)}`;
   }
+  // The raw bytes are searched for the OID, because Node before 24.9 does not expose the signature algorithm.
   const der = certificate.raw.toString("latin1");
   const hash = Object.entries(BROKEN_SIGNATURES).find(([oid]) => der.includes(oid))?.[1];
   return hash && `is signed with ${hash}`;

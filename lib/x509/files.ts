@@ -91,8 +91,8 @@ export interface PemFiles {
 }
 
 /**
- * Validates TLS files without connecting. Returns a problem for each file that is unreadable, encrypted or not PEM, and
- * for a key that does not match the certificate.
+ * Validates CA, certificate and key files without connecting. Reports files that are unreadable, encrypted or not PEM,
+ * and a key that does not match the certificate.
  */
 export function tlsProblems({ ca, cert, key, peerCa }: PemFiles): FileProblem[] {
   const authorities = [ca, peerCa].flatMap((file) => fileProblems(file, "certificate"));
@@ -124,8 +124,8 @@ function fileProblems(
 }
 
 /**
- * Returns a problem if the private key does not match the first certificate in `cert`. etcd requires the leaf
- * certificate to come first, before any CA certificates.
+ * Returns a problem if the private key does not match the first certificate in `cert`. Only the first counts, because
+ * etcd expects the leaf certificate before any CA certificates.
  */
 function matchProblems(cert: PemFile, key: PemFile): FileProblem[] {
   const [first, ...others] = certificatesIn(cert.content);

@@ -31,8 +31,8 @@ export function encodedCertificatesIn(file: Buffer): string[] {
 const CACHE_SIZE = 64;
 
 /**
- * Memoizes a parser of PEM blocks. Parsing takes a millisecond per block, and validation during one CDKTF synthesis
- * reads each file about ten times.
+ * Memoizes a parser of PEM blocks, because parsing takes a millisecond per block, and one CDKTF synthesis reads each
+ * file about ten times.
  */
 function cached<T>(parse: (base64: string) => T): (base64: string) => T {
   const results = new Map<string, T>();

@@ -15,12 +15,12 @@ const DATA_DIR = `data of 'etcd' "$1" \\ # %n é`;
 
 test.each(RELEASES.map((release, index) => [release, index] as const))(
   "etcd %s: starts with the defaults and with every setting, and knows all variables",
-  async (_, index) => {
+  async (release, index) => {
     const log = await logOfStart(index, SETTING_SAMPLES);
     expect(unrecognized(log)).toEqual([]);
     // etcd 3.6 and 3.7 deprecate --max-snapshots without a replacement.
     expect(log.match(/--[\w-]+ is deprecated/g) ?? []).toEqual(
-      index === 0 ? [] : ["--max-snapshots is deprecated"],
+      /^3\.[67]\./.test(release) ? ["--max-snapshots is deprecated"] : [],
     );
     const start = log.split("\n").find((line) => line.includes('"starting an etcd server"'));
     expect(JSON.parse(start ?? "{}")).toMatchObject({

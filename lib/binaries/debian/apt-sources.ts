@@ -82,8 +82,8 @@ export function parseOneLine(text: string): AptSource[] {
 }
 
 /**
- * Returns the apt sources that appear to be Debian's or Ubuntu's own. Third-party repositories do not have etcd, and
- * may be slow.
+ * Returns the apt sources that appear to be Debian's or Ubuntu's own. Third-party repositories are left out, because
+ * they do not have etcd and may be slow.
  */
 export function distributionSources(sources: readonly AptSource[], codename: string): AptSource[] {
   const generic = /^(old)*stable|^testing|^unstable|^sid|^devel/;
@@ -99,8 +99,8 @@ export function distributionSources(sources: readonly AptSource[], codename: str
 }
 
 /**
- * Whether an apt source is a Debian or Ubuntu mirror: it uses their archive keyring, or its URI is configured for an
- * `-updates` or `-security` suite. The host name is ignored, because a mirror can have any name.
+ * Whether an apt source is a Debian or Ubuntu mirror. A mirror can have any host name, so it is recognized by the
+ * official archive keyring, or by an `-updates` or `-security` suite at the same URI.
  */
 function isRecognizedMirror(source: AptSource, all: readonly AptSource[]): boolean {
   if (/\/(debian|ubuntu)-archive-keyring\./.test(source.get("signed-by") ?? "")) return true;
@@ -135,13 +135,11 @@ const LATER_SUITES: Readonly<Record<string, { suites: readonly string[]; compone
   ubuntu: { suites: ["devel"], components: "main universe" },
 };
 
-/**
- * Returns the Debian or Ubuntu suites to search for an etcd package: newest first, and this machine's own suite last.
- * apt verifies them with this machine's keys, so it will reject a suite that is signed with an unknown key.
- */
+/** Returns the Debian or Ubuntu suites to search for an etcd package: newest first, this machine's own last. */
 export async function distributionSuites(): Promise<Suite[]> {
   const [all, codename, id] = await Promise.all([readAptSources(), distributionCodename(), osRelease("ID")]);
   const { suites, components } = LATER_SUITES[id] ?? { suites: [], components: "" };
+  // apt verifies these suites with this machine's keys, so it will reject one that is signed with an unknown key.
   const later = suites.flatMap((name): Suite[] => {
     const source = sourceForSuite(all, codename, name, components);
     return source === undefined ? [] : [{ name, sources: [source] }];

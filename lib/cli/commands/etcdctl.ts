@@ -43,8 +43,8 @@ ${ENDPOINTS_HELP}`,
 }
 
 /**
- * Throws if an option of cdktf-etcd, such as `--endpoints`, comes after the arguments for etcdctl. There it would be
- * passed on to etcdctl, and the command could silently run against the default cluster.
+ * Throws if the arguments to pass on to etcdctl contain an option of cdktf-etcd, such as `--endpoints`. cdktf-etcd
+ * would not apply the option there, so the command could silently run against the default cluster.
  */
 function refuseLateOptions(args: readonly string[], { options }: CliCommand): void {
   for (const [index, arg] of args.entries()) {

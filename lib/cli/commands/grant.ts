@@ -223,8 +223,8 @@ function renderJson({ isAuthEnabled, steps, users, fullAccess }: GrantReport, na
 }
 
 /**
- * Converts a permission for the JSON output. Keys are in base64, because they can contain any bytes. The `prefix` field
- * is null unless the key range is a prefix that is valid UTF-8.
+ * Converts an etcd permission to an object for the JSON output. Its key range is given in base64, because keys can
+ * contain any bytes. A range that is a UTF-8 prefix is also given as text, in `prefix`.
  */
 function permissionJson(permission: Permission): object {
   const { key, range_end } = permission;

@@ -4,8 +4,8 @@ import type { CliCommand } from "../common-options";
 import type { Run } from "../exit-codes";
 
 /**
- * IDs of the checks to skip when `verify` runs every five minutes for monitoring. The access checks send unauthorized
- * requests on purpose, which would look like an attack. `same-data` hashes the database, which blocks writes.
+ * IDs of the checks that are too intrusive to run every five minutes for monitoring. The access checks send requests
+ * that look like an attack, and `same-data` blocks writes while it hashes the database.
  */
 const SKIPPED_CHECKS = "full-access,gateway-access,client-access,peer-access,same-data";
 

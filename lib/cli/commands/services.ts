@@ -124,8 +124,9 @@ async function list(name: string | undefined, options: ListOptions, signal: Abor
 }
 
 /**
- * Runs `services watch`: prints each change to the registered service instances until it is interrupted. Returns exit
- * code 1 if the list of instances is stale at that point, for example because no member responds.
+ * Runs `services watch`, which prints changes to the registered service instances until Ctrl-C.
+ *
+ * @returns exit code 1 if the output may be out of date when the command ends, e.g. because no member responds
  */
 async function watch(name: string | undefined, options: ListOptions, signal: AbortSignal): Promise<ExitCode> {
   const { format, layout } = parseListOptions(options, ["text", "json"]);
@@ -229,8 +230,8 @@ async function untilInterrupted(registration: Registration, signal: AbortSignal)
 }
 
 /**
- * Runs `command`, and returns its exit code. The service instance is deregistered when the command ends, or as soon as
- * the command is signaled to stop, so that no new clients are sent to it.
+ * Runs `command`, removes the service's registration from etcd, and returns the command's exit code. On a signal to
+ * stop, it removes the registration at once, so that no new clients connect while the command shuts down.
  */
 async function whileRunning(
   command: readonly string[],

@@ -14,7 +14,7 @@ export interface ConfirmOptions {
   readonly yes?: boolean | undefined;
 }
 
-/** Returns the callbacks with which an operation prints to stdout and asks for confirmation on the terminal. */
+/** Returns callbacks for printing progress to stdout and for asking the user for confirmation. */
 export function terminalIo(options: ConfirmOptions, signal: AbortSignal): Io {
   return {
     signal,

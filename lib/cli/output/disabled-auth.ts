@@ -23,7 +23,10 @@ export function warnAboutDisabledAuth(
   });
 }
 
-/** Returns the commands that enable authentication and give the current user the role root. */
+/**
+ * Returns the etcdctl commands that enable authentication. The first commands create the user `root` and the client
+ * certificate's user, if any, and grant them the root role.
+ */
 function commandsToEnableAuth(tls: TlsOptions | undefined): string[] {
   const operator = commonNameOf(tls) || undefined;
   const users = operator === undefined ? [ROOT] : [...new Set([ROOT, quoteForShell(operator)])];

@@ -75,8 +75,8 @@ interface FailedRun {
 }
 
 /**
- * Writes an "unhealthy" report when `verify` itself fails with an error. Otherwise, the `--report` files of the
- * previous run would remain, and might say that the cluster is healthy. The caller prints the error.
+ * Writes an "unhealthy" report to the `--report` files when `verify` itself fails with an error, so that an old
+ * "healthy" report does not remain there.
  */
 export async function reportFailedRun(
   { error, startedAt, format, files }: FailedRun,
@@ -111,8 +111,8 @@ export async function reportFailedRun(
 }
 
 /**
- * Reads the cluster's name from the previous Prometheus report file, as a fallback if the definition cannot be read.
- * The new report must keep the `cluster` label, because alert rules select by it.
+ * Reads the cluster's name from the previous Prometheus report file. With it, the new report keeps the `cluster` label
+ * that alert rules select by, even if the cluster definition is unreadable.
  */
 async function reportedName(files: readonly ReportFile[]): Promise<string | undefined> {
   const file = files.find(({ format }) => format === "prometheus");

@@ -61,7 +61,7 @@ export function renderInvalid({ key, reason }: InvalidEntry): string {
 /** Version of the JSON output. Increase it when a field is removed or changes its meaning. */
 const SCHEMA_VERSION = 1;
 
-/** Formats fields as JSON with the schema version. Revisions become strings, because they can exceed 2^53. */
+/** Formats `fields` as JSON, and adds `schemaVersion`. Bigints become strings, because revisions can exceed 2^53. */
 function toJson(fields: object, indent?: number): string {
   const replacer = (_key: string, value: unknown) => (typeof value === "bigint" ? String(value) : value);
   return JSON.stringify({ schemaVersion: SCHEMA_VERSION, ...fields }, replacer, indent);

@@ -42,7 +42,7 @@ const ERASE_LINE_END = "\u001b[K";
 const ERASE_BELOW = "\u001b[J";
 const up = (rows: number): string => (rows > 0 ? `\u001b[${rows}A` : "");
 
-/** Returns the terminal's height in rows. If it reports 0, as serial lines and `script` do, returns a VT100's 24. */
+/** Returns the terminal's height in rows, or 24 (a VT100) if it reports 0, as serial consoles and `script` do. */
 function rowsOf({ rows }: Pick<NodeJS.WriteStream, "rows">): number {
   return rows > 0 ? rows : 24;
 }

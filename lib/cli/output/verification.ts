@@ -16,10 +16,7 @@ interface PrintOptions extends Pick<PrinterOptions, "verbose" | "verdictFirst"> 
   readonly format?: Format | undefined;
 }
 
-/**
- * Prints the verification report and the suggested next steps after a cluster was changed, and returns the exit code.
- * If the cluster is unhealthy, the report is printed last.
- */
+/** Prints the verification report and the suggested next steps after a change to the cluster. Returns the exit code. */
 export function printOutcome({
   verification,
   nextSteps,
@@ -58,8 +55,8 @@ export function printVerification(
 }
 
 /**
- * Returns reminders to print with the verification report: when the first certificate expires, and which members need a
- * `roll`. They are not warnings, because warnings would fail `--strict` and fire alerts.
+ * Returns notes for the verification report: the earliest certificate expiry, and the members that have yet to apply
+ * deployed changes. They are only notes, because warnings would fail `--strict` and fire alerts.
  */
 function notesOn({ outdated, earliestExpiry }: Verification): string[] {
   const notes: string[] = [];

@@ -18,7 +18,7 @@ const HEARTBEATS_PER_ELECTION = 5;
 
 const OWN_FILES = ["client", "peer", "operator"] as const;
 
-/** Folders that etcd cannot access, because of ProtectHome= and PrivateTmp= in templates/etcd.service.hbs. */
+/** Matches paths that systemd hides from etcd, through ProtectHome= and PrivateTmp= in templates/etcd.service.hbs. */
 const HIDDEN_FROM_ETCD = /^\/(home|root|run\/user|tmp|var\/tmp)(\/|$)/;
 
 /**

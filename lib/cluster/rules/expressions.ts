@@ -8,12 +8,12 @@ import { issueAt, type Rule } from "./rule";
  */
 const TEMPLATE = /[$%]\{/;
 
-/** Matches the keys of the definition whose values can mix CDKTF tokens with other text. */
+/** Matches the key paths in a cluster definition, e.g. `aws.tags.team`, whose values may mix CDKTF tokens and text. */
 const MIXED_TEXTS = /^aws\.(tags|(client|metrics)Access\.cidrs)\./;
 
 /**
- * Rules that reject Terraform expressions in a definition. Terraform evaluates expressions in all strings of a stack.
- * With `file(…)`, a definition could read any file of the user who deploys it.
+ * Validation rules that reject Terraform expressions in a cluster definition, because `${file(…)}` could read any file
+ * of the user who deploys it. Exempt are `aws.cloudInit`, `etcd.backup.copyCommand`, and CDKTF tokens in TypeScript.
  */
 export const expressionRules: readonly Rule[] = [
   function* noTerraformExpressions(definition, definedIn) {

@@ -119,13 +119,11 @@ function namesOf(definition: ParsedDefinition): string[] {
   return namedMembers(definition).map(({ name }) => name);
 }
 
-/**
- * Returns the IP addresses that the definition sets explicitly for AWS members, with their subnets, for validation.
- * Default addresses need no validation: even the smallest subnet has room for seven members.
- */
+/** Returns the IP addresses that the cluster definition sets explicitly for AWS members, each with its subnet. */
 function givenAddresses(definition: ParsedDefinition) {
   if (definition.aws === undefined) return [];
   return placedMembers(definition, definition.aws).flatMap(({ address: text, subnet, range }, index) => {
+    // Default addresses need no validation: even the smallest subnet has room for seven members.
     const address = text === undefined ? undefined : parseIpv4(text);
     return text === undefined || address?.ok !== true
       ? []

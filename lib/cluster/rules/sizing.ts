@@ -6,13 +6,10 @@ import { issueAt, type Rule } from "./rule";
 
 const GIB = 2 ** 30;
 
-/**
- * Returns etcd's database quota, and the disk space that a member needs when its database is that large. This is twice
- * the quota, because defragmenting makes a copy. With hourly backups it is 4.5 times, which adds room for a snapshot,
- * its compressed copy and etcd's log.
- */
+/** Returns etcd's database quota, and the disk space in `bytes` that a member needs for a database of that size. */
 export function neededDiskSpace({ settings, backup }: EtcdConfig): { quota: number; bytes: number } {
   const { quotaBackendBytes: quota = 0 } = effectiveSettings(settings, DEFAULT_RELEASE);
+  // Defragmenting makes a second copy. With hourly backups, add a snapshot, its compressed copy and etcd's log.
   return { quota, bytes: Math.ceil(quota * (backup === undefined ? 2 : 4.5)) };
 }
 

@@ -2,7 +2,7 @@ import { CLIENT_PORT, DEFAULT_DATA_DIR, PEER_PORT } from "../cluster";
 import { parseIpv4 } from "../ipv4";
 import { issueAt, type Rule } from "./rule";
 
-/** Default values of the definition's `etcd.*` keys that may only be changed for the target `ssh`. */
+/** Options under `etcd` in a cluster definition that only SSH clusters may change, with their default values. */
 const SSH_DEFAULTS = {
   clientPort: CLIENT_PORT,
   peerPort: PEER_PORT,

@@ -12,7 +12,10 @@ export type SettingKey = keyof typeof SETTINGS;
 /** All keys allowed under `etcd.settings`, in the order of {@link SETTINGS}. */
 export const SETTING_KEYS = Object.keys(SETTINGS) as SettingKey[];
 
-/** The environment variables and feature gates of a setting, in all releases of etcd. */
+/**
+ * Returns etcd's own names for a key of `etcd.settings`: the environment variables or feature gates that set it. There
+ * can be several, because names change between etcd releases.
+ */
 export function etcdNames(key: SettingKey): string[] {
   return SETTINGS[key].names.map((name) => ("gate" in name ? name.gate : name.variable));
 }
@@ -23,7 +26,7 @@ export type SettingsInput = {
 };
 export type SettingInput<K extends SettingKey> = z.input<(typeof SETTINGS)[K]["type"]>;
 
-/** Parses {@link SettingsInput} into {@link EtcdSettings}, without defaults. */
+/** Schema of `etcd.settings` in a cluster definition. It parses the user's values, and does not add defaults. */
 export const settingsSchema = keys(
   Object.fromEntries(SETTING_KEYS.map((key) => [key, SETTINGS[key].type.optional()])),
 ) as unknown as z.ZodType<Partial<EtcdSettings>, SettingsInput>;
@@ -31,9 +34,8 @@ export const settingsSchema = keys(
 const FEATURE_GATES = "ETCD_FEATURE_GATES";
 
 /**
- * Converts `settings`, merged with this package's defaults, to etcd's environment variables. They are in the order of
- * {@link SETTINGS}, with `ETCD_FEATURE_GATES` last. Settings that the release does not support are omitted. etcd would
- * only log a warning for them, so the definition's validation reports them (see {@link isKnownTo}).
+ * Converts `settings`, merged with this package's defaults, to etcd's environment variables. Omits settings that
+ * `release` does not support.
  *
  * @param release a release (`3.5.16`), or a minor version (`3.5`), which stands for its newest patch
  * @param target where the member runs. @default "aws"
@@ -50,6 +52,7 @@ export function settingVariables(
   for (const key of SETTING_KEYS) {
     const value = effective[key];
     const name = nameFor(key, release);
+    // etcd would only log a warning for an unsupported setting, so validation reports it instead: see `isKnownTo`.
     if (value === undefined || name === undefined) continue;
     const written = (SETTINGS[key].format ?? String)(value as never);
     if ("gate" in name) gates.push(`${name.gate}=${written}`);

@@ -4,16 +4,14 @@ import { etcdNames, SETTING_KEYS } from "./index";
 export const GATEWAY_CERTIFICATE = "gateway certificate";
 
 /**
- * Key under which the hash of an EC2 instance's user data is stored among a member's settings, to detect changes. Plans
- * list this key only if it is the only setting that changed.
+ * Name of the pseudo-setting that holds the hash of an EC2 instance's user data. It is compared along with real
+ * settings like `aws.instanceType`, so that a plan also detects changed user data.
  */
 export const USER_DATA = "user data";
 
-/**
- * Maps etcd's environment variables for metrics and TLS to their keys in the definition, to detect changes that need a
- * restart. Changes to names, addresses and the member list are detected separately.
- */
+/** Maps etcd's metrics and TLS environment variables to the setting names shown in plans, e.g. `tls.peer.caFile`. */
 const OTHER_KEYS: Readonly<Record<string, string>> = {
+  // Member names, addresses and the member list are left out, because changes to them are detected separately.
   ETCD_LISTEN_METRICS_URLS: "etcd.metricsPort",
   ETCD_TRUSTED_CA_FILE: "tls.client.caFile",
   ETCD_CERT_FILE: "tls.client.certFile",
@@ -24,7 +22,10 @@ const OTHER_KEYS: Readonly<Record<string, string>> = {
   ETCD_PEER_KEY_FILE: "tls.peer.keyFile",
 };
 
-/** Maps the environment variables and feature gates of all etcd releases to keys of the definition. */
+/**
+ * Maps etcd's environment variables and feature gates to the setting names shown to users, e.g.
+ * `ETCD_HEARTBEAT_INTERVAL` to `etcd.settings.heartbeatInterval`.
+ */
 const KEYS = new Map([
   ...Object.entries(OTHER_KEYS),
   ...SETTING_KEYS.flatMap((key) =>
@@ -33,8 +34,8 @@ const KEYS = new Map([
 ]);
 
 /**
- * Converts a member's environment variables to settings, keyed as in the definition. Unlike the variables, these keys
- * do not depend on the etcd release.
+ * Extracts a member's settings from its etcd environment variables, under names that are the same in all releases. For
+ * example, `ETCD_HEARTBEAT_INTERVAL=100` becomes `etcd.settings.heartbeatInterval` with the value `100ms`.
  */
 export function namedSettings(variables: ReadonlyMap<string, string>): Record<string, string> {
   const gates = (variables.get("ETCD_FEATURE_GATES") ?? "").split(",").map((gate) => gate.split("="));
@@ -46,7 +47,7 @@ export function namedSettings(variables: ReadonlyMap<string, string>): Record<st
   );
 }
 
-/** Time units of the settings whose etcd environment variable is a number without a unit. */
+/** Units of the durations that etcd takes as bare numbers, e.g. `ms` for `ETCD_HEARTBEAT_INTERVAL=100`. */
 const UNITS: Readonly<Record<string, string>> = {
   "etcd.settings.heartbeatInterval": "ms",
   "etcd.settings.electionTimeout": "ms",

@@ -8,11 +8,11 @@ export interface SettingRow<V, I = V> {
   readonly type: z.ZodType<V, I>;
   /** Converts a value to the text that etcd expects. The default is `String`, which joins lists with commas. */
   readonly format?: (value: NoInfer<V>) => string;
-  /** The value that cdktf-etcd passes to etcd if the user sets none. If undefined, etcd's own default applies. */
+  /** cdktf-etcd's default for the setting. It overrides etcd's built-in default. */
   readonly ownDefault?: NoInfer<V>;
-  /** The setting's default in local clusters, if it differs from `ownDefault`. */
+  /** The setting's default in local clusters. It overrides the general default, `ownDefault`. */
   readonly localDefault?: NoInfer<V>;
-  /** The setting's environment variables or feature gates, oldest first. At most one applies to each etcd release. */
+  /** The environment variable or feature gate that sets this setting, with one entry per range of etcd releases. */
   readonly names: readonly EtcdName[];
 }
 
@@ -30,11 +30,9 @@ export function setting<V, I>(
   return { type, ...options, names: [all].flat() };
 }
 
-/**
- * Defines a duration setting that is passed to etcd in Go's syntax, e.g. `1h30m`. Not for older settings like the
- * heartbeat interval, which etcd takes as a plain number.
- */
+/** Defines a key of `etcd.settings` whose value is passed to etcd as a Go duration, e.g. `1h30m`. */
 export function durationSetting(names: Parameters<typeof setting>[0], range?: Range) {
+  // This format does not suit older settings like the heartbeat interval, which etcd takes as a plain number.
   return setting(names, duration(range), { format: formatDuration });
 }
 
@@ -45,7 +43,7 @@ interface KnownFrom {
   readonly until?: ReleaseLine;
 }
 
-/** A name that etcd gives a setting: an environment variable, or a gate inside `ETCD_FEATURE_GATES`. */
+/** How a setting is passed to etcd: the name of an environment variable, or of a gate in `ETCD_FEATURE_GATES`. */
 export type EtcdName = KnownFrom & ({ readonly variable: `ETCD_${string}` } | { readonly gate: string });
 
 export function variable(
@@ -57,15 +55,16 @@ export function variable(
 }
 
 /**
- * Returns the variable names of a formerly experimental setting: `ETCD_EXPERIMENTAL_<name>` in etcd 3.5, and
- * `ETCD_<name>` since 3.6. In 3.6, the experimental names log a deprecation warning, and some conflict with the final
- * names; 3.7 dropped them. https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/#flags-deprecated
+ * Returns both environment variables of a formerly experimental setting: `ETCD_EXPERIMENTAL_<name>` for etcd 3.5, and
+ * `ETCD_<name>` for 3.6 and later.
  */
 export function promotedVariable(name: string, since = OLDEST_SUPPORTED_RELEASE): readonly EtcdName[] {
+  // In 3.6, the experimental names log a deprecation warning, and some conflict with the final names; 3.7 dropped them.
+  // https://etcd.io/docs/v3.6/upgrades/upgrade_3_6/#flags-deprecated
   return [variable(`ETCD_EXPERIMENTAL_${name}`, since, "3.5"), variable(`ETCD_${name}`, "3.6.0")];
 }
 
-/** Returns the names of a setting that is an environment variable in 3.5, and a feature gate since 3.6. */
+/** Returns how a setting is passed to etcd: as the variable `name` in 3.5, and the feature gate `gate` since 3.6. */
 export function variableThenGate(
   name: `ETCD_${string}`,
   gate: string,

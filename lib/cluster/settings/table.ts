@@ -4,7 +4,7 @@ import { boolean, compactionRetention, duration, integer, listOf, oneOf, size, t
 import { durationSetting, promotedVariable, setting, variable, variableThenGate } from "./row";
 
 /**
- * The cipher suites that etcd accepts, except for RC4 and 3DES. Those of TLS 1.3, at the end, have no effect in Go.
+ * The TLS cipher suites that users may configure: all that etcd accepts, except for the insecure RC4 and 3DES.
  * @see https://github.com/etcd-io/etcd/blob/v3.6.0/client/pkg/tlsutil/cipher_suites.go
  */
 const CIPHER_SUITES = [
@@ -27,6 +27,7 @@ const CIPHER_SUITES = [
   "TLS_RSA_WITH_AES_256_CBC_SHA",
   "TLS_RSA_WITH_AES_128_GCM_SHA256",
   "TLS_RSA_WITH_AES_256_GCM_SHA384",
+  // Listing these TLS 1.3 suites has no effect in Go.
   "TLS_AES_128_GCM_SHA256",
   "TLS_AES_256_GCM_SHA384",
   "TLS_CHACHA20_POLY1305_SHA256",
@@ -35,7 +36,10 @@ const suites = listOf(
   oneOf(CIPHER_SUITES, `a cipher suite of Go without the insecure RC4 and 3DES, like "${CIPHER_SUITES[0]}"`),
 );
 
-/** Schema for a list of cipher suites. Go's HTTP/2 server does not start without a suite with ECDHE and AES-128-GCM. */
+/**
+ * Schema for a list of TLS cipher suites. The list must include an ECDHE AES-128-GCM suite, because Go's HTTP/2 server
+ * does not start without one.
+ */
 const cipherSuites = suites.refine((names) => names.some((name) => /_ECDHE_.+_AES_128_GCM_/.test(name)), {
   error: "must contain a cipher suite that HTTP/2 requires",
   params: { remedy: "add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 or TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256" },
@@ -53,7 +57,7 @@ const LOG_LEVELS = ["debug", "info", "warn", "error", "panic", "fatal"] as const
 export const SETTINGS = {
   // Raft: elections, membership and the log
 
-  /** Time between the leader's heartbeats, about the round trip between members. @default "100ms" */
+  /** Time between the leader's heartbeats. Set it to about the round-trip time between members. @default "100ms" */
   heartbeatInterval: setting("ETCD_HEARTBEAT_INTERVAL", duration({ min: 1 }), { ownDefault: 100 }),
   /**
    * Time without a heartbeat after which a follower starts an election: at least 5 heartbeats, recommended 10
@@ -62,7 +66,7 @@ export const SETTINGS = {
    */
   // maxElectionMs in embed/config.go
   electionTimeout: setting("ETCD_ELECTION_TIMEOUT", duration({ min: 1, max: 50_000 }), { ownDefault: 1000 }),
-  /** Shorten the first election after a start. Disable it if members are in different regions. @default true */
+  /** Shorten a starting member's first election timeout. Disable it for multi-region clusters. @default true */
   initialElectionTickAdvance: setting("ETCD_INITIAL_ELECTION_TICK_ADVANCE", boolean()),
   /**
    * Run a pre-vote before an election, so that a member that rejoins does not disrupt the leader.
@@ -80,7 +84,7 @@ export const SETTINGS = {
    */
   snapshotCount: setting("ETCD_SNAPSHOT_COUNT", integer({ min: 1 })),
   /**
-   * Snapshot files to keep; 0 keeps all.
+   * Number of Raft snapshot files to keep; 0 keeps all.
    * @default 5
    * @see https://github.com/etcd-io/etcd/pull/21160
    * @see https://github.com/etcd-io/etcd/pull/22306
@@ -88,7 +92,7 @@ export const SETTINGS = {
   maxSnapshots: setting(variable("ETCD_MAX_SNAPSHOTS", "3.5.0", "3.7"), integer()),
   /** WAL files to keep; 0 keeps all. @default 5 */
   maxWals: setting("ETCD_MAX_WALS", integer()),
-  /** Time between two checks of the downgrade status; 0 turns them off. @default "5s" */
+  /** Interval at which etcd checks whether a downgrade has finished; 0 disables the check. @default "5s" */
   downgradeCheckTime: durationSetting(promotedVariable("DOWNGRADE_CHECK_TIME")),
 
   // Storage: size, history and corruption checks
@@ -107,7 +111,11 @@ export const SETTINGS = {
   autoCompactionMode: setting("ETCD_AUTO_COMPACTION_MODE", oneOf(["periodic", "revision"]), {
     ownDefault: "periodic",
   }),
-  /** History to keep: `1h` with mode `periodic`, 1000 with mode `revision`, 0 to keep all of it. @default "1h" */
+  /**
+   * How much key history automatic compaction keeps: a duration like `1h` in mode `periodic`, or a number of revisions
+   * like 1000 in mode `revision`. 0 keeps all history.
+   * @default "1h"
+   */
   // Without compaction, the history grows until the quota stops writes.
   autoCompactionRetention: setting("ETCD_AUTO_COMPACTION_RETENTION", compactionRetention(), {
     format: (value) => ("revisions" in value ? String(value.revisions) : formatDuration(value.durationMs)),
@@ -115,16 +123,16 @@ export const SETTINGS = {
   }),
   /** Number of revisions that a compaction deletes in one batch. @default 1000 */
   compactionBatchLimit: setting(promotedVariable("COMPACTION_BATCH_LIMIT"), integer({ min: 1 })),
-  /** Pause of a compaction between two batches. @default "10ms" */
+  /** How long a compaction pauses between batches of deleted revisions. @default "10ms" */
   compactionSleepInterval: durationSetting(promotedVariable("COMPACTION_SLEEP_INTERVAL", "3.5.16")),
   /**
-   * Longest time before the backend commits pending operations.
+   * Maximum time for which etcd batches operations before it commits them to its database file.
    * @default "100ms"
    * @see https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/backend/backend.go
    */
   backendBatchInterval: durationSetting("ETCD_BACKEND_BATCH_INTERVAL", { min: 1 }),
   /**
-   * Operations after which the backend commits.
+   * Maximum number of operations that etcd batches before it commits them to its database file.
    * @default 10000
    * @see https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/backend/backend.go
    */
@@ -132,7 +140,7 @@ export const SETTINGS = {
   /** How bbolt keeps track of free pages. @default "map" */
   backendBboltFreelistType: setting("ETCD_BACKEND_BBOLT_FREELIST_TYPE", oneOf(["map", "array"])),
   /**
-   * Defragment at startup if this frees at least this many MiB; 0 disables it.
+   * Defragment the database at startup if that would free at least this many MiB; 0 means never.
    * @default 0
    * @see https://github.com/etcd-io/etcd/blob/release-3.6/server/etcdserver/bootstrap.go
    */
@@ -149,7 +157,7 @@ export const SETTINGS = {
   /** Interval of full corruption checks between members, which are expensive; 0 disables them. @default "0s" */
   corruptCheckTime: durationSetting(promotedVariable("CORRUPT_CHECK_TIME")),
   /**
-   * Let the leader compare the members' hashes of compacted revisions, which is cheap.
+   * Detect data corruption cheaply: the leader compares the hashes that the members compute during compaction.
    * @default true - needs 3.5.5 or newer
    */
   compactHashCheck: setting(
@@ -157,7 +165,7 @@ export const SETTINGS = {
     boolean(),
     { ownDefault: true },
   ),
-  /** Interval of `compactHashCheck`. @default "1m" */
+  /** How often the leader compares the members' data hashes, if `compactHashCheck` is on. @default "1m" */
   // etcd does not start with zero: Validate in embed/config.go.
   compactHashCheckTime: durationSetting(promotedVariable("COMPACT_HASH_CHECK_TIME", "3.5.5"), { min: 1 }),
 
@@ -176,7 +184,7 @@ export const SETTINGS = {
     variable("ETCD_MAX_CONCURRENT_STREAMS", "3.5.5"),
     integer({ min: 1, max: 2 ** 32 - 1 }),
   ),
-  /** Minimum interval of a client's keepalive pings. @default "5s" */
+  /** Minimum time that a client must wait between gRPC keepalive pings. @default "5s" */
   grpcKeepaliveMinTime: durationSetting("ETCD_GRPC_KEEPALIVE_MIN_TIME"),
   /** Interval of etcd's keepalive pings to clients; 0 disables them. @default "2h" */
   grpcKeepaliveInterval: durationSetting("ETCD_GRPC_KEEPALIVE_INTERVAL"),
@@ -237,7 +245,7 @@ export const SETTINGS = {
    * @see https://github.com/etcd-io/etcd/issues/15437
    */
   tlsMaxVersion: setting(variable("ETCD_TLS_MAX_VERSION", "3.5.8"), oneOf(TLS_VERSIONS)),
-  /** Authentication tokens: `simple`, or `jwt,pub-key=…,priv-key=…,sign-method=…,ttl=…`. @default "simple" */
+  /** Type of etcd's auth tokens: `simple`, or `jwt,pub-key=…,priv-key=…,sign-method=…,ttl=…`. @default "simple" */
   authToken: setting(
     "ETCD_AUTH_TOKEN",
     text(
@@ -245,14 +253,14 @@ export const SETTINGS = {
       '"simple", or "jwt" followed by its options, e.g. "jwt,pub-key=/etc/etcd/jwt.pub,sign-method=RS256"',
     ),
   ),
-  /** TTL of simple tokens, rounded up to seconds. @default "5m" */
+  /** TTL of etcd's `simple` authentication tokens, rounded up to seconds. @default "5m" */
   authTokenTtl: setting("ETCD_AUTH_TOKEN_TTL", duration({ min: 1000 }), {
     format: (ms) => String(Math.ceil(ms / 1000)),
   }),
   /** bcrypt cost of password hashes, 4 to 31. @default 10 */
   bcryptCost: setting("ETCD_BCRYPT_COST", integer({ min: 4, max: 31 })),
   /**
-   * Accepted host names in plain HTTP requests. gRPC is not affected.
+   * Host names that etcd accepts in the `Host` header of plain HTTP requests. gRPC is not affected.
    * @default - `localhost`, and the member's address and names
    */
   hostWhitelist: setting(
@@ -272,17 +280,17 @@ export const SETTINGS = {
 
   // Logs, metrics, profiles and traces
 
-  /** Logger. Only the structured one is supported. @default "zap" */
+  /** etcd's logging library. Only `zap`, the structured logger, is supported. @default "zap" */
   logger: setting("ETCD_LOGGER", oneOf(["zap"]), { ownDefault: "zap" }),
   /** Minimum log level. @default "info" */
   logLevel: setting("ETCD_LOG_LEVEL", oneOf(LOG_LEVELS), { ownDefault: "info" }),
   /** Log format: JSON or plain text. @default "json" */
   logFormat: setting(variable("ETCD_LOG_FORMAT", "3.6.0"), oneOf(["json", "console"])),
-  /** `extensive` adds latency histograms of gRPC calls. @default "basic" */
+  /** Detail level of etcd's metrics. `extensive` adds latency histograms of gRPC calls. @default "basic" */
   metrics: setting("ETCD_METRICS", oneOf(["basic", "extensive"]), { ownDefault: "basic" }),
-  /** Serve profiles at `/debug/pprof/` on the client URL. @default false */
+  /** Serve Go profiling data at `/debug/pprof/` on the client URL. @default false */
   enablePprof: setting("ETCD_ENABLE_PPROF", boolean()),
-  /** Time after which applying a request is logged as slow. @default "100ms" */
+  /** Threshold above which etcd logs a warning that a request took too long to apply. @default "100ms" */
   warningApplyDuration: durationSetting(promotedVariable("WARNING_APPLY_DURATION")),
   /** Time after which a unary request is logged as slow. @default "300ms" */
   // The upgrade guide lists an experimental name for 3.5, but no 3.5 release has it.
@@ -300,7 +308,7 @@ export const SETTINGS = {
     text(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'letters, digits, ".", "_" and "-", at most 63 characters'),
   ),
   /**
-   * Samples per million spans.
+   * Sampling rate of distributed tracing: how many of every million spans are recorded.
    * @default 0
    * @see https://github.com/etcd-io/etcd/blob/release-3.6/server/embed/config_tracing.go
    */

@@ -12,7 +12,7 @@ import { lacksLocalKey, isPlanned, NOT_FOUND, plannedFiles, tlsObjectId } from "
 interface CheckedMembers {
   /** The members' constructs, by name. Each contains the member's S3 objects. */
   readonly members: ReadonlyMap<string, Construct>;
-  /** Terraform expression for a list with one hash per deployed instance: that of the CA files it was created with. */
+  /** Terraform expression for a list of hashes of the CA certificates that the EC2 instances were launched with. */
   readonly deployedCaDigests: string;
 }
 
@@ -25,8 +25,8 @@ function digestOf(scope: Construct, ...files: readonly string[]): string {
 }
 
 /**
- * Returns a Terraform expression for a hash of the project's client and peer CA certificates. It is used to detect
- * members that still trust old CAs, because etcd reads CA files only when it starts.
+ * Returns a Terraform expression for a hash of the cluster's CA certificates, or `"none"` if `cdktf-etcd pki` does not
+ * manage them. The hash is used to find members that still trust old CAs, because etcd reads CA files only at startup.
  */
 export function caDigest(scope: Construct, cluster: AwsCluster): string {
   const { clientCa, peerCa } = pkiLayout(cluster);
@@ -36,11 +36,8 @@ export function caDigest(scope: Construct, cluster: AwsCluster): string {
 }
 
 /**
- * Fails the plan when the cluster cannot run with the certificates in the project. All problems are reported at once.
- * `destroy` is not affected.
- *
- * The plan itself looks for the files, so that a stack can be synthesized before they exist, or on another machine.
- * Terraform cannot read certificates, so expired and unsuitable ones are found at synthesis.
+ * Adds preconditions that fail the Terraform plan if certificates from `cdktf-etcd pki` are missing or unusable, e.g.
+ * expired. The preconditions report all problems at once, and do not block `destroy`.
  */
 export function addCertificateCheck(
   scope: Construct,
@@ -70,6 +67,8 @@ export function addCertificateCheck(
     return [{ condition: `\${length(${found}) == 0}`, errorMessage: `\${join("\\n\\n", ${paragraphs})}` }];
   };
 
+  // The plan itself looks for the files, so that a stack can be synthesized before they exist, or on another machine.
+  // Terraform cannot parse certificates, so `validatePki` finds expired and unsuitable ones at synthesis.
   const { missing, missingKeys } = addFileChecks(scope, cluster, members);
   const mismatchedCaFiles = [addCaComparison(scope, cluster, deployedCaDigests)];
   // A real run would have fixed these issues.
@@ -110,9 +109,9 @@ export function addCertificateCheck(
 }
 
 /**
- * Adds locals that compare the project's CAs with those of the deployed members.
+ * Adds Terraform locals that check whether the deployed members trust the project's current or previous CAs.
  *
- * @returns a Terraform expression that names the CA files if they differ, and is empty otherwise
+ * @returns a Terraform expression that evaluates to the CA files' paths if the check fails, or else to `""`
  */
 function addCaComparison(scope: Construct, cluster: AwsCluster, deployedCaDigests: string): string {
   const { clientCa, peerCa, previousCasFile } = pkiLayout(cluster);

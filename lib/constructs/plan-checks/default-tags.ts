@@ -11,8 +11,8 @@ import { CAS_TAG, MEMBER_TAG, REPLACES_TAG, tagsFor } from "../tags";
 const MAX_TAGS_PER_RESOURCE = 50;
 
 /**
- * Fails the plan if IAM would reject the tags that the AWS provider adds to all resources. Otherwise, the deploy would
- * fail at the first role, when many other resources exist.
+ * Fails the Terraform plan if IAM would reject the AWS provider's `default_tags`. Without this check, the apply would
+ * fail halfway, when it creates the first IAM role.
  * @see https://docs.aws.amazon.com/IAM/latest/UserGuide/id_tags.html
  */
 export function addDefaultTagsCheck(scope: Construct, id: string, cluster: AwsCluster): void {

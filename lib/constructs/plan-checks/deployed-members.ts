@@ -47,10 +47,8 @@ import { TerraformData } from "../terraform-data";
 const EXISTING = ["pending", "running", "stopping", "stopped"];
 
 /**
- * Looks up the cluster's existing EC2 instances during each Terraform plan, and adds conditions that fail a plan that
- * would harm them. The lookup includes members that were removed from the definition.
- *
- * `terraform destroy` reports failed conditions as warnings.
+ * Looks up the cluster's existing EC2 instances during each Terraform plan, and fails a plan that would harm them, e.g.
+ * by deleting a member's data. During `terraform destroy`, these checks only warn.
  */
 export class DeployedMembers extends Construct {
   /** Terraform address of the data source with the cluster's existing EC2 instances, a map by instance ID. */
@@ -58,7 +56,10 @@ export class DeployedMembers extends Construct {
   private readonly names: string;
   /** AWS CLI command that turns termination protection off. The instance's ID must be appended. */
   private readonly disableProtection: string;
-  /** Advice for plan errors, as a Terraform template: how to keep or remove a member that the definition lacks. */
+  /**
+   * Advice shown when a plan fails because a deployed member is missing from the cluster definition: add it back, or
+   * remove it with `cdktf-etcd roll`. The string is a Terraform template.
+   */
   private readonly keepOrRemove: string;
 
   constructor(
@@ -78,6 +79,7 @@ export class DeployedMembers extends Construct {
     ];
     this.keepOrRemove = `\${join("\\n\\n", ${addLocal(this, "removal_advice", advice)})}`;
 
+    // The lookup is by tag, so it includes members that were dropped from the definition.
     const found = new DataAwsInstances(this, "instances", {
       instanceTags: { [CLUSTER_TAG]: cluster.name },
       filter: [{ name: "tag-key", values: [MEMBER_TAG] }],
@@ -114,11 +116,8 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Fails the plan of a deployed cluster if the value of an instance's tag is only known after apply.
-   *
-   * One unknown value makes all tags unknown, which would defer the safety checks that read {@link REPLACES_TAG} until
-   * apply. Conditions cannot test for unknown values, so this check uses a `count`, which Terraform requires to be
-   * known.
+   * Fails the plan of a deployed cluster if a tag of an EC2 instance is "known after apply". Such a tag would make
+   * Terraform defer the safety checks that read tags until apply.
    */
   addKnownTagsCheck(instances: readonly Instance[]): void {
     // The tags of a cluster.yaml are plain text.
@@ -127,20 +126,21 @@ export class DeployedMembers extends Construct {
     // An aspect can add tags until synthesis.
     const values = Lazy.anyValue({ produce: () => instances.map(tagsOf) });
     const zero = `min(0, length(sha1(jsonencode(${addLocal(this, "tag_values", values)}))))`;
+    // One unknown value makes all tags unknown, including REPLACES_TAG. Conditions cannot test for unknown values, so
+    // this check uses a `count`, which Terraform requires to be known.
     new DataAwsPartition(this, "tags_of_a_running_cluster_must_be_known", {
       count: Token.asNumber(`\${length(${this.instances}) == 0 ? 0 : ${zero}}`),
     });
   }
 
   /**
-   * Returns postconditions that fail the plan if a member was dropped from the definition, but its instance still has
-   * its data volume or termination protection. `roll` detaches the volume once the member has left etcd.
-   *
-   * `prevent_destroy` cannot protect such a member: Terraform ignores it once a resource is gone from the
-   * configuration.
+   * Returns postconditions that stop Terraform from accidentally deleting a member that was dropped from the cluster
+   * definition. They fail if its EC2 instance still has its data volume or termination protection.
    * @see https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
    */
   private removalConditions(): Postcondition[] {
+    // `prevent_destroy` cannot do this: Terraform ignores it once a resource is gone from the configuration. An
+    // intended removal passes, because `roll` detaches the volume once the member has left etcd.
     const volumes = `\${join(" ", self.ebs_block_device[*].volume_id)}`;
     const isDefined = `contains(${this.names}, self.tags["${MEMBER_TAG}"])`;
     const subject = `Member \${self.tags["${MEMBER_TAG}"]} is no longer in the definition, but its instance \${self.id}`;
@@ -157,9 +157,8 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns a precondition that fails the plan if a member whose instance was terminated is dropped from the
-   * definition, because that member still has a vote in etcd. Adds data sources that find such members by their network
-   * interfaces.
+   * Returns a precondition that stops Terraform from accidentally deleting a member whose EC2 instance was terminated.
+   * Such a member still counts toward the quorum, so it must be removed from etcd first.
    */
   private addTerminatedMemberCheck(): Precondition {
     const addLookup = (id: string, name: string, values: string[]): string => {
@@ -170,6 +169,7 @@ export class DeployedMembers extends Construct {
       return `data.aws_network_interfaces.${new DataAwsNetworkInterfaces(this, id, { filter }).friendlyUniqueId}.ids`;
     };
 
+    // A member without an instance is found by its network interface.
     const all = addLookup("interfaces", "tag-key", [MEMBER_TAG]);
     const names = this.cluster.members.map(({ name }) => name);
     const defined = addLookup("defined_interfaces", `tag:${MEMBER_TAG}`, names);
@@ -191,8 +191,8 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns a precondition that deployed members keep their IP addresses, and that new members get unused ones. A
-   * default address depends on the member's position in `members`, so editing that list can change it by accident.
+   * Returns a precondition that fails the plan if a deployed member's IP address would change, or go to a new member.
+   * This can happen by accident, because default addresses depend on the order of `members`.
    */
   private addAddressCheck(): Precondition {
     const { cluster } = this;
@@ -231,8 +231,8 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns a postcondition that fails the plan if the definition turns TLS on or off for a deployed cluster. The first
-   * member to get the new setting could not connect to its peers.
+   * Returns a postcondition that fails the plan if the definition turns TLS on or off for a deployed cluster.
+   * This is because the first member to switch would lose the connection to its peers.
    */
   private tlsCondition(): Postcondition {
     const { tls, name } = this.cluster;
@@ -247,7 +247,7 @@ export class DeployedMembers extends Construct {
     };
   }
 
-  /** Returns the condition that a data volume does not shrink. EBS would reject that in the middle of the deploy. */
+  /** Returns a postcondition that fails the plan if a data volume would shrink, which EBS would reject mid-apply. */
   private volumeSizeCondition(): Postcondition {
     const { sizeGiB } = this.cluster.aws.dataVolume;
     const size = `max(0, [for device in self.ebs_block_device : device.volume_size if device.device_name == "${MACHINE.deviceName}"]...)`;
@@ -300,9 +300,7 @@ export class DeployedMembers extends Construct {
     return { condition: `\${${problem} == ""}`, errorMessage: `\${${problem}}` };
   }
 
-  /**
-   * Returns a Terraform expression for the S3 keys of the release tarballs that the members install when they start.
-   */
+  /** Returns a Terraform expression for the S3 keys of the etcd tarballs named in the deployed members' user data. */
   tarballKeys(): string {
     const key = `regex("${USER_DATA_PATTERNS.tarballKey}", base64decode(instance.user_data_base64))`;
     return `flatten([for instance in ${this.instances} : try(${key}, [])])`;
@@ -313,13 +311,10 @@ export class DeployedMembers extends Construct {
     return `compact([for instance in ${this.instances} : lookup(instance.tags, "${CAS_TAG}", "")])`;
   }
 
-  /**
-   * Returns a Terraform expression for the ID of a member's existing EC2 instance, or `"none"`.
-   *
-   * The ID goes into the tag {@link REPLACES_TAG}, which is in `ignore_changes`. So the planned tag equals this ID only
-   * if the plan replaces the instance. Conditions have no other way to detect a replacement.
-   */
+  /** Returns a Terraform expression for the ID of a member's existing EC2 instance, or `"none"` if it has none. */
   instanceIdOf({ name }: Pick<Member, "name">): string {
+    // The ID goes into the tag REPLACES_TAG, which is in `ignore_changes`. So the planned tag equals this ID only if
+    // the plan replaces the instance. Conditions have no other way to detect a replacement.
     return `try([for instance in ${this.instances} : instance.id if instance.tags["${MEMBER_TAG}"] == "${name}"][0], "none")`;
   }
 
@@ -362,9 +357,8 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Fails a plan that would replace an instance with termination protection. Otherwise, Terraform would stop the member
-   * and detach its volume, and only then fail to terminate the instance. AWS provider 5 turns termination protection
-   * off by itself, 6.8 and later do not.
+   * Fails a plan that would replace an EC2 instance that has termination protection. Otherwise, Terraform would stop
+   * the member and detach its volume, and only then fail to terminate the instance.
    * @see https://github.com/hashicorp/terraform-provider-aws/pull/43722
    */
   addTerminationProtectionCheck(instance: Instance, { name }: Member): void {
@@ -373,6 +367,7 @@ export class DeployedMembers extends Construct {
       "ids_with_termination_protection",
       `[for instance in ${this.instances} : instance.id if instance.disable_api_termination && instance.tags["${MEMBER_TAG}"] == "${name}"]`,
     );
+    // AWS provider 6.8 and later need this check. Version 5 turns termination protection off by itself.
     instance.lifecycle = {
       ...instance.lifecycle,
       postcondition: [

@@ -8,11 +8,8 @@ import { TerraformData } from "../terraform-data";
  * Fails plans that change an immutable setting of a deployed cluster: its name, region, VPC or the bucket's KMS key.
  * Returns the `terraform_data` resource that saves the original values.
  *
- * `prevent_destroy` does not help here: these changes remove resources from the configuration, or hide the deployed
- * ones from the plan.
- *
- * @param uploads S3 objects to upload before the values are saved. If a wrong KMS key fails the upload, the user can
- * still correct the key.
+ * @param uploads S3 objects that must be uploaded before the values are saved, so that a KMS key that does not work can
+ * still be corrected
  */
 export function addFixedSettings(
   scope: Construct,
@@ -36,6 +33,8 @@ export function addFixedSettings(
     "fixed_settings_advice",
     'To use the new value, deploy a second cluster with a different name and its own state, and restore a backup there: see "Move to a new cluster" in docs/changes.md of cdktf-etcd.',
   );
+  // `prevent_destroy` does not help here: these changes remove resources from the configuration, or hide the deployed
+  // ones from the plan.
   const postcondition = settings.flatMap(([key, value, reason]): Postcondition[] => {
     const deployed = `lookup(self.input, "${key}", ${hclString(value ?? "")})`;
     const expect = (condition: string, undo = `set ${key}: \${${deployed}}`): Postcondition => ({

@@ -7,8 +7,8 @@ import { effectiveSettings } from "../../cluster/settings";
 import { formatSize } from "../../cluster/units";
 
 /**
- * Fails the plan if a member cannot run on the instance type. Instances depend on this check, so that plans with
- * `-target` include it.
+ * Fails the plan if the EC2 instance type has too little memory, has the wrong architecture, or is not Nitro-based.
+ * Returns the check for the instances' `depends_on`, so that plans with `-target` include it.
  */
 export function addInstanceTypeCheck(scope: Construct, { aws, etcd }: AwsCluster): ITerraformDependable {
   const { instanceType, architecture } = aws;

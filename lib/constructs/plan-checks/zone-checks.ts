@@ -5,8 +5,8 @@ import { Construct } from "constructs";
 import type { AwsCluster, AwsSubnet } from "../../cluster/cluster";
 
 /**
- * Postconditions for the members' subnets. Accounts have different availability zones, and some zones lack instance
- * types. With these checks, the plan fails instead of the deploy.
+ * Checks that the members' availability zones exist in the AWS account and offer the chosen EC2 instance type. The
+ * checks are postconditions for the subnets, so that the plan fails instead of the apply.
  */
 export class ZoneChecks extends Construct {
   /** Terraform expression for the names of the account's zones, without Local Zones and Wavelength Zones. */
@@ -44,7 +44,7 @@ export class ZoneChecks extends Construct {
     this.offering = `data.aws_ec2_instance_type_offerings.${offerings.friendlyUniqueId}.locations`;
   }
 
-  /** Returns the postcondition that the zone of a new subnet exists. */
+  /** Returns a Terraform postcondition that checks that a new subnet's availability zone exists in the AWS account. */
   zoneCondition(): Postcondition {
     return {
       condition: `\${contains(${this.zones}, self.availability_zone)}`,

@@ -12,26 +12,23 @@ import { memberTags, tagsFor } from "../tags";
 import type { Storage } from "./bucket";
 import type { MemberInstance } from "./member-instance";
 
-/** How long status checks must fail before the alarm notifies. A normal reboot takes less time. */
+/** How long EC2 status checks must fail before the CloudWatch alarm notifies: longer than a normal reboot takes. */
 const NOTIFY_AFTER_MINUTES = 3;
 
 /**
- * How long the instance's status check must fail before a reboot. AWS recommends three minutes, so that a reboot does
- * not race with the recovery from a failed host. Two more leave time for a slow boot.
+ * How long an EC2 instance's status check must fail before CloudWatch reboots it. The five minutes are two for a slow
+ * boot, plus the three that AWS recommends to avoid a race with the recovery from a failed host.
  * @see https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/UsingAlarmActions.html#AddingRebootActions
  */
 const REBOOT_AFTER_MINUTES = 5;
 
 const MAX_BACKUP_AGE_SECONDS = 2 * 3600;
-/**
- * Period of the CloudWatch alarm for missing backups. The alarm counts uploads minus all S3 errors per period, so in a
- * long period, a failed download would more often cancel out a successful upload.
- */
+/** Period of the S3 request metrics behind the CloudWatch alarm for missing backups. */
 const BACKUP_PERIOD_SECONDS = 300;
 
 /**
- * Returns the `cdktf-etcd verify` command that the descriptions of CloudWatch alarms suggest. The path of the
- * definition appears as a placeholder, so that moving that file does not change the alarms.
+ * Returns the `cdktf-etcd verify` command that the descriptions of CloudWatch alarms suggest. It never contains the
+ * path of `cluster.yaml`, so that moving that file does not change the alarms.
  */
 const verifyCommand = ({ stackOption }: AwsCluster): string =>
   commandFor("verify", { ...IN_ANY_SHELL, cluster: undefined, lacksDefinition: true, stack: stackOption });
@@ -43,9 +40,8 @@ interface AlarmsProps {
 }
 
 /**
- * Adds CloudWatch alarms if `aws.alarms` is set: a status alarm and a reboot alarm per member, and one for missing
- * backups. Alarms are named after members, not instance IDs, so they outlive an instance, and notify if its replacement
- * fails halfway.
+ * Adds CloudWatch alarms if `aws.alarms` is set. Each member gets two for failed EC2 status checks: one notifies, and
+ * one reboots the instance. If backups are on, one more alarm reports missing backups.
  */
 export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsProps): void {
   const { alarms, region } = cluster.aws;
@@ -55,6 +51,7 @@ export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsPr
   // CloudWatch overwrites an alarm with the same name. Names of clusters and members can contain "-", but not "/".
   const prefix = `etcd-${cluster.name}/`;
 
+  // Alarms are named after members, so they outlive an instance, and notify if its replacement fails halfway.
   for (const member of cluster.members) {
     const parent = props.instances.get(member.name)!;
     // https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/viewing_metrics_with_cloudwatch.html#status-check-metrics
@@ -103,8 +100,8 @@ export function addAlarms(scope: Construct, cluster: AwsCluster, props: AlarmsPr
 }
 
 /**
- * Adds S3 request metrics for hourly backups, and returns the settings of an alarm that fires when uploads stop. An
- * hourly backup is a single PUT request. `PutRequests` includes failed ones, so the errors are subtracted.
+ * Adds S3 request metrics for hourly backups, and returns the query and threshold for a CloudWatch alarm that fires
+ * when uploads stop.
  * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/metrics-dimensions.html#s3-request-cloudwatch-metrics
  */
 function addUploadMetrics(scope: Construct, { bucketName }: Storage) {
@@ -127,6 +124,8 @@ function addUploadMetrics(scope: Construct, { bucketName }: Storage) {
 
   return {
     metricQuery: [
+      // An hourly backup is a single PUT request. `PutRequests` includes failed ones, so the errors are subtracted.
+      // Errors include failed downloads, so the period is short: they then rarely cancel out a successful upload.
       { id: "uploads", expression: "FILL(puts, 0) - FILL(denied, 0) - FILL(failed, 0)", returnData: true },
       sum("puts", "PutRequests"),
       sum("denied", "4xxErrors"),

@@ -22,8 +22,8 @@ import { TerraformData } from "../terraform-data";
 import { addBucketObject, type Storage } from "./bucket";
 
 /**
- * Folder with the members' scripts and systemd units that are uploaded to S3, relative to the synthesized stack's
- * folder. All clusters of a stack share it.
+ * Subfolder of the synthesized stack from which Terraform uploads the members' scripts and systemd units to S3. All
+ * clusters of a stack share it.
  */
 const PROGRAM_ASSETS = "assets/programs";
 
@@ -36,8 +36,8 @@ export const NOT_FOUND = "not found";
 const NOT_ISSUED = "not issued yet";
 
 /**
- * CDKTF context key under which a dry run lists the certificate files that a real run would have issued. The Terraform
- * plan treats these certificates and their private keys as new files instead of missing ones.
+ * CDKTF context key under which a dry run lists the certificate files that a real run would create. The Terraform plan
+ * then shows these certificates and their private keys as new, instead of failing on missing files.
  */
 export const PLANNED_FILES = "cdktf-etcd:plannedFiles";
 
@@ -47,7 +47,7 @@ export const plannedFiles = (scope: Construct): readonly string[] =>
 export const isPlanned = (scope: Construct, file: string): boolean =>
   plannedFiles(scope).includes(file.replace(/\.key$/, ".crt"));
 
-/** Adds the S3 objects that a member reads when it starts: its certificates and keys, and the ID of its data volume. */
+/** Adds a member's own S3 objects: the ID of its data volume, and any certificates and keys from `cdktf-etcd pki`. */
 export function addMemberObjects(
   scope: Construct,
   cluster: AwsCluster,
@@ -71,7 +71,7 @@ export function addMemberObjects(
   return [...certificates, dataVolume];
 }
 
-/** Adds each member's copy of the CA certificates to the bucket. */
+/** Adds S3 objects with each member's copy of the CA certificates, if they are from `cdktf-etcd pki`. */
 export function addCaObjects(scope: Construct, cluster: AwsCluster, storage: Storage): S3Object[] {
   if (cluster.tls?.pkiFolder === undefined) return [];
   const files = cluster.members.flatMap((member) =>
@@ -94,8 +94,8 @@ const eachOf = (expression: string): TerraformIterator =>
   TerraformIterator.fromMap(Token.asStringMap(`\${${expression}}`));
 
 /**
- * Returns a Terraform template for a file's SHA-256, or {@link NOT_FOUND}. Terraform reads the file, so that neither
- * the synthesized JSON nor the state contains private keys.
+ * Returns a Terraform template for a file's SHA-256, or for {@link NOT_FOUND} if the file is missing. Terraform reads
+ * the file itself, so that private keys stay out of the synthesized JSON and the state.
  */
 const hashOf = (pathExpression: string): string => `\${try(filesha256(${pathExpression}), "${NOT_FOUND}")}`;
 
@@ -103,7 +103,7 @@ interface TlsObject {
   readonly key: string;
   /** Path of the certificate or private key to upload, relative to the project's folder. */
   readonly file: string;
-  /** Whether the private key is missing on this machine. Terraform then ignores changes of the file. */
+  /** Whether the certificate's private key is missing locally. If so, Terraform does not update the S3 object. */
   readonly lacksLocalKey: boolean;
   /** Conditions that the uploaded object must meet. @default [] */
   readonly postcondition?: Postcondition[];
@@ -118,6 +118,7 @@ export function addTlsObject(
 ): S3Object {
   const source = `${projectFolder(scope)}/${file}`;
   const lifecycle = {
+    // If a member's certificate has to be replaced without its key, the plan fails: see certificate-check.ts.
     ...(lacksLocalKey ? { ignoreChanges: ["source_hash"] } : {}),
     ...(postcondition === undefined ? {} : { postcondition }),
   };
@@ -130,8 +131,8 @@ export function addTlsObject(
 }
 
 /**
- * Whether the private key that belongs to a TLS file is missing on this machine. Terraform then ignores changes of the
- * certificate and the key. If they have to be replaced, the plan fails: see certificate-check.ts.
+ * Whether a certificate's private key file is missing on this machine. `name` can be either file of the pair, e.g.
+ * `peer.crt` or `peer.key`. A key that a dry run pretends to create counts as present.
  */
 export function lacksLocalKey(
   scope: Construct,
@@ -148,8 +149,8 @@ export function tlsObjectId(name: TlsFile): string {
 }
 
 /**
- * Adds S3 objects for the scripts and systemd units that each member downloads when it starts. The instance's user data
- * pins their checksums.
+ * Adds S3 objects for the scripts and systemd units that each EC2 instance downloads at its first boot. The instance
+ * verifies them with a checksum from its user data.
  */
 export function addProgramObjects(scope: Construct, storage: Storage): S3Object {
   // CDKTF's TerraformAsset only copies existing files, and has a hash in its path, which defeats a diff of two folders.
@@ -170,8 +171,8 @@ export function addProgramObjects(scope: Construct, storage: Storage): S3Object 
 }
 
 /**
- * Adds the etcd release tarball to the bucket. The deploy downloads and verifies it. Tarballs of other releases stay
- * until the members that run them are replaced.
+ * Adds resources that download and verify the etcd release tarball, and upload it to S3, if `etcd.source` is `bucket`.
+ * Tarballs uploaded earlier are kept while deployed members use them.
  *
  * @param options.deployedKeys Terraform expression for the keys of the tarballs that deployed members install
  */

@@ -58,7 +58,7 @@ export class Storage extends Construct {
   readonly bucketName: string;
   readonly bucketArn: string;
   readonly kmsKeyArn: string;
-  /** Values of the condition `kms:ViaService` for S3. */
+  /** Names of S3 for the IAM condition key `kms:ViaService`, e.g. `s3.eu-central-1.amazonaws.com`. */
   readonly serviceNames: readonly string[];
   /** The bucket policy. Objects depend on it, so that they are uploaded only after the bucket is secured. */
   readonly policy: ITerraformDependable;
@@ -184,7 +184,10 @@ type Body =
   | {
       /** Path of the file to upload, relative to the synthesized stack's folder. */
       readonly source: string;
-      /** Hash of the file. If it changes, the file is uploaded again. @default - the file never changes */
+      /**
+       * Hash of the local file. Terraform uploads the file to S3 again when the hash changes.
+       * @default - changes to the file's content are not detected
+       */
       readonly sourceHash?: string;
     }
   | { readonly content: string };

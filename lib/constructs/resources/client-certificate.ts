@@ -21,7 +21,7 @@ const ROLE_NAME = /^[\w+=,.@-]{1,64}$|\$\{(?!aws_security_group\.|.*\.arn\}$)/;
 
 /** S3 URLs of an application's PEM files, for `aws s3 cp`. */
 export interface ClientFiles {
-  /** The CA of the members' certificates: `s3://BUCKET/clients/NAME/ca.crt`. */
+  /** S3 URL of the CA certificate with which the client verifies the members: `s3://BUCKET/clients/NAME/ca.crt`. */
   readonly caUrl: string;
   /** The application's certificate: `s3://BUCKET/clients/NAME/client.crt`. */
   readonly certUrl: string;
@@ -30,8 +30,8 @@ export interface ClientFiles {
 }
 
 /**
- * Adds an application's certificate and key to the cluster's bucket, and allows its role to read them. The roles of
- * members and of other applications get no access.
+ * Adds an application's client certificate and key to the cluster's S3 bucket, and allows the application's IAM role to
+ * read them. The IAM roles of members and of other applications get no access.
  */
 export function addClientCertificate(
   parent: Construct,

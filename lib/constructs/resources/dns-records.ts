@@ -8,7 +8,7 @@ import { tagsFor } from "../tags";
 const TTL_SECONDS = 300;
 
 /**
- * Adds DNS names for all members, and SRV records for `etcdctl --discovery-srv`.
+ * Adds Route 53 records if `aws.dns` is set: an A record per member, and SRV records for `etcdctl --discovery-srv`.
  *
  * @see https://etcd.io/docs/v3.6/op-guide/clustering/#dns-discovery
  */

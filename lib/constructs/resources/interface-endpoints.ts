@@ -8,7 +8,7 @@ import type { Network } from "./network";
 import { NewNetwork } from "./new-network";
 import { HTTPS_PORT, tcpRule, type SecurityGroup } from "./security-group";
 
-/** Adds interface endpoints for AWS services to a new VPC. An existing VPC gets none. */
+/** Adds VPC interface endpoints for AWS services such as `ssm`, but only if the cluster creates its own VPC. */
 export function addInterfaceEndpoints(
   parent: Construct,
   cluster: AwsCluster,
@@ -52,7 +52,7 @@ export function addInterfaceEndpoints(
   );
 }
 
-/** Returns the ID of the first subnet in each zone. An endpoint supports only one subnet per zone. */
+/** Returns the ID of the first subnet in each availability zone, because a VPC endpoint accepts only one per zone. */
 function oneSubnetPerZone({ aws }: AwsCluster, network: NewNetwork): string[] {
   const { subnets } = aws.network;
   return subnets

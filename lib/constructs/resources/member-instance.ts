@@ -38,7 +38,7 @@ export interface MemberInstanceProps extends MemberRoleProps {
   readonly deployed: DeployedMembers;
   readonly securityGroup: SecurityGroup;
   readonly amiId: string;
-  /** Returns the cluster's definition with all that `EtcdCluster.addCloudInit` has added. Call it at synthesis. */
+  /** Returns the cluster's definition. Call it at synthesis, so that it includes all `addCloudInit` additions. */
   readonly finalCluster: () => AwsCluster;
   /** Name of the spread placement group. @default - no placement group */
   readonly placementGroupName: string | undefined;
@@ -58,9 +58,12 @@ export class MemberInstance extends Construct {
   readonly networkInterface: NetworkInterface;
   /** The attachment of the data volume, which is the last resource that a member needs to start. */
   readonly attachment: VolumeAttachment;
-  /** The member's resource IDs, zone and instance settings, for the Terraform outputs. @internal */
+  /** The member's AWS details for the Terraform outputs, e.g. its EC2 instance ID, volume ID and zone. @internal */
   readonly outputs: NonNullable<MemberOutput["aws"]>;
-  /** Terraform expression for a text that lists where the instance differs from the definition, or `""`. @internal */
+  /**
+   * Terraform expression for a text that lists how the EC2 instance differs from the cluster definition, e.g.
+   * `aws.instanceType m7g.large → m7g.xlarge`. The text is empty if the instance is up to date. @internal
+   */
   readonly pendingChanges: string;
 
   /** Creates the member's resources. @internal Only `EtcdCluster` creates members. */
@@ -205,13 +208,12 @@ export class MemberInstance extends Construct {
   }
 
   /**
-   * Returns the instance's `ignore_changes` entry for `volume_tags`: the whole map if an AWS provider has
-   * `default_tags`, or else only `Name`.
-   *
-   * The provider reads the tags of all attached volumes into that one map, but leaves out its default tags. This would
-   * cause a perpetual diff, or remove tags from the data volume.
+   * Returns the EC2 instance's `ignore_changes` entry for volume tags: `volume_tags` if an AWS provider of the stack
+   * has `default_tags`, otherwise `volume_tags["Name"]`.
    */
   private ignoredVolumeTags(): string {
+    // The provider reads the tags of all attached volumes into that one map, but leaves out its default tags. This
+    // would cause a perpetual diff, or remove tags from the data volume.
     return hasDefaultTags(this) ? "volume_tags" : 'volume_tags["Name"]';
   }
 
@@ -238,8 +240,8 @@ function encryptionOf({ aws }: AwsCluster) {
 }
 
 /**
- * Returns a tag with the ID of the member's existing instance. Terraform conditions use it to detect that a plan
- * replaces the instance: see {@link DeployedMembers.instanceIdOf}.
+ * Returns the tag `etcd-replaces`, whose value is the ID of the member's existing EC2 instance, or `none`. Terraform
+ * conditions read the tag to detect a planned replacement: see {@link DeployedMembers.instanceIdOf}.
  */
 function replacesTag({ deployed, member }: MemberInstanceProps) {
   return { [REPLACES_TAG]: `\${${deployed.instanceIdOf(member)}}` };
@@ -259,18 +261,18 @@ function lazyUserData({ finalCluster, member }: MemberInstanceProps): () => stri
 }
 
 /**
- * Adds a spread placement group, which puts instances on separate racks (at most seven per zone). The group is free,
- * and is created even if `aws.placement` is not `spread`: after a change of that key, instances stay in the group until
- * they are replaced.
+ * Adds a spread placement group, which puts EC2 instances on separate racks (at most seven per availability zone).
  * @see https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/placement-strategies.html#placement-groups-spread
  */
 export function addPlacementGroup(scope: Construct, cluster: AwsCluster): PlacementGroup {
   const name = `etcd-${cluster.name}`;
+  // The group is free, and is created even if `aws.placement` is not `spread`: after a change of that key, instances
+  // stay in the group until they are replaced.
   return new PlacementGroup(scope, "placement", { name, strategy: "spread", tags: tagsFor(cluster, name) });
 }
 
 /**
- * Returns the names of the public SSM parameters with the ID of the latest AMI.
+ * Returns, for each supported operating system, the name of the public SSM parameter with its latest AMI ID.
  * @see https://docs.aws.amazon.com/linux/al2023/ug/ec2.html#launch-via-aws-cli
  * @see https://wiki.debian.org/Cloud/AmazonEC2Image
  * @see https://documentation.ubuntu.com/aws/aws-how-to/instances/find-ubuntu-images/
@@ -284,7 +286,7 @@ const amiParameters = (architecture: Architecture): Record<Image, string> => ({
   "ubuntu-24.04": `/aws/service/canonical/ubuntu/server/24.04/stable/current/${architecture}/hvm/ebs-gp3/ami-id`,
 });
 
-/** Returns the AMI ID in the definition, or adds a lookup of the latest AMI for its image and architecture. */
+/** Returns the members' AMI ID: `aws.amiId` if set, otherwise the latest AMI of `aws.image`, looked up in SSM. */
 export function addAmiLookup(scope: Construct, { aws }: AwsCluster): string {
   if (aws.amiId !== undefined) return aws.amiId;
   const name = amiParameters(aws.architecture)[aws.image];

@@ -28,7 +28,7 @@ export interface MemberRoleProps {
   readonly cluster: AwsCluster;
   readonly member: AwsMember;
   readonly network: Network;
-  /** IAM policy documents that deny access to the bucket from outside the VPC, by the CIDR of the member's subnet. */
+  /** IAM policy documents (JSON) that deny access to the bucket from outside the VPC. The keys are subnet CIDRs. */
   readonly restrictions: ReadonlyMap<string, string[]>;
   readonly storage: Storage;
   /** Trust policy of the role. */
@@ -38,7 +38,7 @@ export interface MemberRoleProps {
 interface MemberRole {
   readonly role: IamRole;
   readonly instanceProfile: string;
-  /** The role's inline policy and policy attachments. The instance depends on them. */
+  /** The role's inline policy and policy attachments, for the `dependsOn` of the member's EC2 instance. */
   readonly policies: readonly ITerraformDependable[];
 }
 
@@ -73,10 +73,7 @@ export function addEc2TrustPolicy(scope: Construct, id: string, account: Account
   });
 }
 
-/**
- * Adds the IAM role and instance profile of a member. In the bucket, the role can read only the member's own files, the
- * shared scripts and systemd units, the etcd tarballs, and the files of a restore.
- */
+/** Adds the IAM role and instance profile of a member, with least-privilege access to the cluster's S3 bucket. */
 export function addMemberRole(
   scope: Construct,
   { cluster, member, network, restrictions, storage, trust }: MemberRoleProps,
@@ -135,12 +132,10 @@ export function addMemberRole(
   return { role, instanceProfile: profile.name, policies: [policy, ...attachments] };
 }
 
-/**
- * Returns the construct ID suffix for a role's policy attachment: the sanitized ARN, or `index` if the ARN is a token.
- * The ARN is preferred, because with an index, reordering the list could make Terraform detach a policy that it has
- * just attached.
- */
+/** Returns the construct ID suffix for a policy attachment: the sanitized ARN, or `index` if the ARN is a token. */
 function idOf(policyArn: string, index: number): string {
+  // The ARN is preferred: with an index, reordering the list could make Terraform detach a policy that it has just
+  // attached.
   return Token.isUnresolved(policyArn)
     ? `${index}`
     : policyArn.replace(/^arn:[^:]+:iam::/, "").replaceAll(/[^A-Za-z0-9-]/g, "_");
@@ -197,7 +192,7 @@ export function decryptStatement(
   };
 }
 
-/** Returns IAM conditions that limit a KMS permission to these S3 objects. S3 sends the object's ARN to KMS. */
+/** Returns IAM conditions that limit a KMS permission to requests that S3 makes for the given objects. */
 function kmsConditions({ serviceNames }: Storage, objectArns: readonly string[]) {
   return [
     { test: "StringEquals", variable: "kms:ViaService", values: [...serviceNames] },

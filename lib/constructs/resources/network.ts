@@ -11,14 +11,14 @@ import type { ZoneChecks } from "../plan-checks/zone-checks";
 import { tagsFor } from "../tags";
 import type { Storage } from "./bucket";
 
-/** A new or existing subnet in which members run, with the resources that they have to wait for. */
+/** A new or existing subnet in which members run, and the Terraform dependencies for resources in it. */
 export interface MemberSubnet {
   readonly id: string;
   /** Zone in which the subnet was created. */
   readonly availabilityZone: string;
   /** Data sources that check that the subnet matches the definition. Resources in the subnet depend on them. */
   readonly checks: ITerraformDependable[];
-  /** Routes that instances in the subnet depend on, because they need S3 to start. */
+  /** Routing resources, e.g. the S3 endpoint, that must exist before an EC2 instance starts in the subnet. */
   readonly routes: ITerraformDependable[];
 }
 
@@ -27,8 +27,8 @@ export interface Network {
   readonly vpcId: string;
   subnet(definition: AwsSubnet): MemberSubnet;
   /**
-   * IDs of the members' subnets, in which users can place their own resources. In a new VPC, a resource that uses these
-   * IDs is created after the members' IP addresses are reserved, so it cannot take one.
+   * IDs of the members' subnets, for users who want to place their own resources there. In a new VPC, Terraform
+   * reserves the members' IP addresses before it creates a resource that uses these IDs.
    */
   readonly sharedSubnetIds: readonly string[];
   /** IDs of the subnets' route tables. In an existing VPC, only those that the definition lists. */
@@ -37,7 +37,10 @@ export interface Network {
   readonly s3PrefixListId: string;
 }
 
-/** An existing VPC. If the definition has route tables, creates a gateway endpoint for S3. */
+/**
+ * The cluster's network in an existing VPC. Looks up the subnets, and creates an S3 gateway endpoint if
+ * `aws.network.routeTableIds` lists any route tables.
+ */
 export class ExistingNetwork extends Construct implements Network {
   readonly vpcId: string;
   readonly s3PrefixListId: string;
@@ -83,10 +86,7 @@ export class ExistingNetwork extends Construct implements Network {
     return { id: idOf(definition), availabilityZone, checks: [found], routes };
   }
 
-  /**
-   * Adds a data source for an existing subnet, which fails the plan if the subnet's zone, CIDR or VPC differs from the
-   * definition. The members' addresses and the zones of their volumes are derived from the definition's values.
-   */
+  /** Adds a data source that fails the plan if an existing subnet's zone, CIDR or VPC differs from the definition. */
   private addSubnetLookup(id: string, subnet: AwsSubnet, zoneChecks: ZoneChecks): DataAwsSubnet {
     const postcondition = (attribute: string, key: string, expected: string) => ({
       condition: `\${self.${attribute} == ${hclString(expected)}}`,
@@ -96,6 +96,7 @@ export class ExistingNetwork extends Construct implements Network {
       id: idOf(subnet),
       lifecycle: {
         postcondition: [
+          // These must match, because the members' addresses and volume zones are derived from the definition.
           postcondition("availability_zone", "availabilityZone", subnet.availabilityZone),
           postcondition("cidr_block", "cidr", subnet.cidr),
           {
@@ -138,15 +139,14 @@ export function addS3Endpoint(
   });
 }
 
-/** Returns S3's service name in the cluster's region, which identifies its VPC endpoint service and prefix list. */
+/** Returns the name of S3's VPC endpoint service and prefix list, e.g. `com.amazonaws.eu-west-1.s3`. */
 function s3ServiceName({ aws }: AwsCluster): string {
   return `com.amazonaws.${aws.region}.s3`;
 }
 
 /**
- * Adds a policy document that limits the S3 endpoint to the cluster's bucket and the repositories of Amazon Linux, so
- * that a member cannot copy data to a different bucket. If `aws.rolePolicyArns` is set, the endpoint allows all buckets
- * to this account, and only IAM policies limit the access.
+ * Adds the policy document for the S3 VPC endpoint. By default, it allows only the cluster's bucket and the Amazon
+ * Linux repositories, so that a member cannot copy data to a different bucket.
  */
 export function addS3EndpointPolicy(
   scope: Construct,
@@ -161,6 +161,7 @@ export function addS3EndpointPolicy(
     actions: ["s3:GetObject", "s3:PutObject", "s3:ListBucket", "s3:GetEncryptionConfiguration"],
     resources: [bucketArn, `${bucketArn}/*`],
   };
+  // With `aws.rolePolicyArns`, this account's roles can reach all buckets, and only IAM policies limit the access.
   const anyBucket = { sid: "OnlyRolesOfThisAccount", actions: ["s3:*"], resources: ["*"] };
 
   return new DataAwsIamPolicyDocument(scope, id, {

@@ -80,8 +80,8 @@ export class NewNetwork extends Construct implements Network {
   }
 
   /**
-   * The CIDR reservation that is created last in each subnet. A resource that depends on these is created after all
-   * members' IP addresses are reserved, so it cannot take one.
+   * Each subnet's last-created CIDR reservation. Use them in `dependsOn` to wait until all members' IP addresses are
+   * reserved.
    */
   get reservations(): readonly Ec2SubnetCidrReservation[] {
     return [...this.subnets.values()].map(({ reservation }) => reservation);
@@ -132,8 +132,7 @@ export class NewNetwork extends Construct implements Network {
   }
 
   /**
-   * Reserves the members' addresses in a subnet, so that AWS does not assign them to other resources. Existing
-   * resources keep their addresses.
+   * Reserves the members' IP addresses in a subnet, so that AWS does not assign them to other new resources.
    * @returns the reservation that is created last; depend on it to wait for all of them
    * @see https://docs.aws.amazon.com/vpc/latest/userguide/subnet-cidr-reservation.html
    */
@@ -176,8 +175,8 @@ export class NewNetwork extends Construct implements Network {
   }
 
   /**
-   * Adds a NAT gateway in its own small public subnet. One is sufficient for all zones, because members need the
-   * internet only during setup.
+   * Adds a NAT gateway in its own small public subnet. All zones share it, because etcd keeps running without the
+   * internet.
    */
   private addNatGateway(internetGateway: InternetGateway, vpcCidr: string): NatGateway {
     const { vpcId } = this;

@@ -21,16 +21,15 @@ const NO_CLIENTS =
   "a cluster in an existing VPC has no clients by default. Call allowFrom, or set aws.clientAccess";
 
 /**
- * The members' security group. Inbound, it allows the members themselves, and the configured clients and metrics
- * scrapers. Outbound, it allows the members, S3 and VPC endpoints, and the internet only if the definition requires it.
- * Security groups do not filter Amazon's DNS, NTP and instance metadata.
+ * The members' security group and its rules. Inbound, it allows members, clients and metrics scrapers. Outbound, it
+ * allows members and S3, plus VPC endpoints and the internet where needed.
  * @see https://docs.aws.amazon.com/vpc/latest/userguide/vpc-security-groups.html#security-group-basics
  */
 export class SecurityGroup extends Construct {
   readonly id: string;
   /** Rules for outbound connections. */
   readonly outbound: VpcSecurityGroupEgressRule[] = [];
-  /** IPv4 ranges of the clients. {@link addClient} changes this list. */
+  /** IPv4 ranges that may connect to etcd's client port, including ranges from {@link addClient}. */
   readonly clientCidrs: string[] = [];
   /**
    * Construct IDs of the default ingress rules, which allow every address of a new VPC to connect as a client.
@@ -73,6 +72,7 @@ export class SecurityGroup extends Construct {
     for (const cidrIpv4 of scrapers.cidrs) this.addScraper({ cidrIpv4 });
     for (const id of scrapers.securityGroupIds) this.addScraper({ referencedSecurityGroupId: id });
 
+    // Amazon's DNS, NTP and instance metadata need no rules, because security groups do not filter them.
     this.addEgressRule("to_members", CLIENT_PORT, "members as clients of each other", members);
     this.addEgressRule("to_peers", PEER_PORT, "etcd peers", members);
     this.addEgressRule("to_s3", HTTPS_PORT, "the bucket of the cluster, in S3", {
@@ -105,7 +105,10 @@ export class SecurityGroup extends Construct {
     );
   }
 
-  /** Adds the rules for a client, and removes the default rules that allow the whole VPC. */
+  /**
+   * Opens etcd's client port, and the metrics port if there is one, to `client`, e.g. a CIDR range. Also removes the
+   * default ingress rules, which allow the whole VPC.
+   */
   addClient(client: Peer): void {
     for (const id of this.defaultRules ?? []) this.node.tryRemoveChild(id);
     if (this.defaultRules !== undefined) this.clientCidrs.length = 0;
@@ -150,12 +153,9 @@ export class SecurityGroup extends Construct {
     return id;
   }
 
-  /**
-   * Returns the part of an ingress rule's construct ID that identifies its source, e.g. `10-0-0-0-16`. The ID must be
-   * stable, so it contains no list index: Terraform would create a renamed rule again, which EC2 rejects as a
-   * duplicate.
-   */
+  /** Converts an ingress rule's source to a stable name for its construct ID, e.g. `10.0.0.0/16` to `10-0-0-0-16`. */
   private nameOf(source: string): string {
+    // A list index would not be stable. Terraform would create a renamed rule again, which EC2 rejects as a duplicate.
     if (!Token.isUnresolved(source)) return source.replace(/[./]/g, "-");
     const expression = resolveTokens(this, source, true);
     if (expression === resolveTokens(this, this.id)) return "members";
@@ -177,7 +177,7 @@ export class SecurityGroup extends Construct {
 }
 
 /**
- * Returns the precondition that a range is not wider than a /8.
+ * Returns a Terraform precondition that rejects an ingress rule whose CIDR range is wider than a /8.
  *
  * @param cidr Terraform expression for a range that is not known during synthesis
  */
@@ -200,7 +200,7 @@ export function tcpRule(cluster: AwsCluster, id: string, port: number, descripti
   };
 }
 
-/** Returns the ports on which members may connect to any address, each with the description for its rule. */
+/** Returns the ports that need an egress rule to `0.0.0.0/0`, each with the description for its rule. */
 function portsToAnywhere({ aws, etcd }: AwsCluster): Map<number, string> {
   const { vpcId, internet } = aws.network;
   const reasons = new Map<number, string>();

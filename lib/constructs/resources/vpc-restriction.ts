@@ -7,13 +7,10 @@ import type { Storage } from "./bucket";
 import type { Network } from "./network";
 
 /**
- * Denies members' roles access to the bucket from outside the VPC, so that credentials that were stolen from a member
- * are useless elsewhere.
+ * Adds an IAM policy document that denies access to the bucket from outside the VPC, in case a member's credentials are
+ * stolen.
  *
- * Only requests through a VPC endpoint have `aws:SourceVpc`, so this is limited to subnets with an endpoint for S3. It
- * does not apply to KMS, because there the requests come from S3.
- *
- * @returns policy documents for the roles of members in a subnet, by its CIDR
+ * @returns a map from a subnet's CIDR to the policy documents for its members' roles
  * @see https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-keys.html#condition-keys-sourcevpc
  */
 export function addVpcRestrictions(
@@ -22,6 +19,7 @@ export function addVpcRestrictions(
   network: Network,
   storage: Storage,
 ): ReadonlyMap<string, string[]> {
+  // Only requests through a VPC endpoint have `aws:SourceVpc`, so the policy requires a subnet with an S3 endpoint.
   const subnets = aws.network.subnets.filter((subnet) => canHaveEndpoint(subnet, aws));
   if (subnets.length === 0) return new Map();
   const policy = addVpcOnlyPolicy(scope, network, storage);
@@ -47,6 +45,7 @@ function addVpcOnlyPolicy(
       {
         sid: "BucketOnlyFromVpc",
         effect: "Deny",
+        // KMS is not restricted, because its requests come from S3.
         actions: ["s3:*"],
         resources: [bucketArn, `${bucketArn}/*`],
         condition: [{ test: "StringNotEquals", variable: "aws:SourceVpc", values: [vpcId] }],
@@ -56,8 +55,8 @@ function addVpcOnlyPolicy(
 }
 
 /**
- * Returns `[policy.json]` if the subnet routes S3 traffic through the cluster's gateway endpoint, or else an empty
- * list. For an existing subnet, a data source checks the route table, because the subnet may use a NAT gateway instead.
+ * Selects an IAM policy only if the subnet is known to reach S3 through the cluster's gateway endpoint: returns
+ * `[policy.json]` if so, and otherwise an empty list. For an existing subnet, adds a route table lookup to find out.
  */
 function addEndpointRouteLookup(
   scope: Construct,
@@ -66,6 +65,7 @@ function addEndpointRouteLookup(
   policy: DataAwsIamPolicyDocument,
 ): string[] {
   if (id === undefined) return [policy.json];
+  // An existing subnet may use a NAT gateway instead, so its route table has to be checked.
   const tables = new DataAwsRouteTables(scope, `routes_${cidr.replaceAll(/[./]/g, "-")}`, {
     filter: [
       { name: "association.subnet-id", values: [id] },

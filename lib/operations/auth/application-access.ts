@@ -33,13 +33,13 @@ interface Need {
 }
 
 /**
- * Returns the endpoints and credentials for Kubernetes or Patroni. Connects to the cluster as its administrator, and
- * warns if the application's etcd user or permissions are missing.
+ * Returns the etcd endpoints and credentials for Kubernetes or Patroni. If cdktf-etcd manages the application's
+ * certificate, also warns about a missing etcd user or missing permissions.
  *
  * @param application the application to configure. Patroni needs a password and access to a key prefix; kube-apiserver
  * and k3s need the role root.
- * @throws {UsageError} if the application would get the administrator's certificate, or one with which it cannot log in
- * @throws {ExternalError} if its certificate has to be issued; the remedy has all missing commands
+ * @throws {UsageError} if the selected certificate or user is unsuitable, e.g. the administrator's
+ * @throws {ExternalError} if the certificate has to be issued first; the error lists the commands to run
  */
 export async function applicationConfiguration(
   application: Application,
@@ -85,7 +85,8 @@ function warnIfGatewayIsOff(cluster: Cluster | undefined, { tls }: ClusterOutput
 /**
  * Returns the paths and properties of the application's client certificate, which may not be issued yet.
  *
- * @throws {UsageError} unless the application has its own certificate and user, with which it can log in
+ * @throws {UsageError} if `client` or `user` is a reserved name such as `root`, if cdktf-etcd does not manage the CA,
+ * or if the certificate lacks a required common name
  */
 function applicationLeaf(application: Application, client: string, user: string, deployed: ClusterOutputs) {
   const layout = pkiLayout(deployed);
@@ -120,7 +121,7 @@ interface FoundUser {
   readonly isAuthEnabled: boolean;
   readonly exists: boolean;
   readonly isRoot: boolean;
-  /** Whether the user exists but has no password. Only checked for Patroni. */
+  /** Whether the etcd user exists but has no password. Always false unless the client application is Patroni. */
   readonly lacksPassword: boolean;
   readonly prefixes: readonly string[];
 }

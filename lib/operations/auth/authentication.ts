@@ -22,8 +22,8 @@ import { applicationLeaves } from "../../pki/inventory";
 import { planPki, type LeafPlan } from "../../pki/plan";
 
 /**
- * Returns the client certificates in `pki/` whose applications would be locked out if etcd authentication were enabled.
- * An application needs an etcd user with its name, and a password too if its certificate has no common name.
+ * Returns the client certificates of applications that could not log in with etcd authentication enabled, because they
+ * lack an etcd user or a required password.
  */
 export const lockedOut = (
   cluster: Cluster,
@@ -31,6 +31,7 @@ export const lockedOut = (
   withPassword: readonly string[],
 ): LeafPlan[] =>
   (hasManagedPki(cluster) ? applicationLeaves(planPki(cluster)) : []).filter(
+    // An application needs a password if its certificate has no common name.
     ({ owner, hasCommonName }) => owner !== ROOT && !(hasCommonName ? users : withPassword).includes(owner),
   );
 
@@ -41,10 +42,11 @@ export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
 export const listUsers = (member: MemberClient) => member.call(({ auth }, call) => auth.userList(call));
 
 /**
- * Plans how to make etcd's authentication match the definition's `auth`, which must be set: which users need the role
- * root, and whether to enable or disable authentication. Changes nothing.
+ * Plans the changes that make etcd's authentication match the definition's `auth` setting, without applying them.
+ * Requires that `auth` is set.
  *
- * @returns `summary` has the lines to show to the user, and `switches` is whether authentication is turned on or off
+ * @returns the plan: `missing` lists the users that need the role root, `switches` is true if authentication has to be
+ * toggled, and `summary` has the lines to print
  * @throws {UsageError} if a user that would get the role root may belong to an application
  * @throws EndpointProblem
  */
@@ -131,13 +133,11 @@ function conflictError(
 }
 
 /**
- * Enables or disables etcd authentication according to the definition's `auth`, which must be set. For `auth: true`,
- * first grants the role root to the users `root` and `operator`, and to the members' users. Safe to repeat after an
- * interruption.
+ * Enables or disables etcd authentication to match the definition's `auth`, which must be set. Before enabling it,
+ * grants the role root to the users that cdktf-etcd manages, e.g. `operator`. Safe to repeat after an interruption.
  *
- * @param force enable authentication even if an application may have created one of these users, and throw only
- * afterwards
- * @throws {UsageError} as {@link planAuth} does
+ * @param force enable authentication despite a user name conflict, and throw only afterwards
+ * @throws {UsageError} on a name conflict: a user that would get the role root may belong to an application
  * @throws {ExternalError} if the members reject a request
  */
 export function applyAuth(

@@ -19,12 +19,12 @@ import { gatewayAccess } from "../../verification/checks/gateway";
 import { openOptions } from "../options";
 
 /**
- * Issues client certificates without a common name, which clients of etcd's HTTP gateway need if authentication is
- * enabled. First checks that the gateway of each running member has its own certificate, so that such clients cannot
- * act as the member's user.
+ * Issues client certificates without a common name. With authentication enabled, etcd's HTTP gateway rejects
+ * certificates that have one.
  *
  * @throws {UsageError} if a name is invalid
- * @throws {ExternalError} unless the gateway of every member is known to have its own certificate
+ * @throws {ExternalError} if a member's gateway may be using the member's own certificate, which would give gateway
+ * clients the member's permissions
  */
 export async function issueWithoutCommonName(
   cluster: Cluster,

@@ -29,14 +29,15 @@ export interface Role {
 }
 
 export interface GrantRequest {
-  /** Name of the user and its role. */
+  /** Name of the etcd user. The role that holds its permissions has the same name. */
   readonly name: string;
   readonly kind: "grant" | "revoke";
   readonly permissions: readonly Permission[];
-  /** Grant the role root, instead of a role with permissions. @default false */
+  /** Whether the user gets etcd's `root` role, instead of its own role with key permissions. @default false */
   readonly isRoot?: boolean | undefined;
   /**
-   * Password to set for a new user, or for an existing user while authentication is off.
+   * Password for a new etcd user. For an existing user, it is set only if the user already has a password and
+   * authentication is off.
    * @default - the user logs in with a client certificate
    */
   readonly password?: string | undefined;
@@ -104,10 +105,11 @@ export async function changePermissions(
 }
 
 /**
- * Throws if `role` is held by any etcd user except the one of the same name, because a grant to the role would reach
- * that user too. Any client could have given itself the role while authentication was off.
+ * Throws if a user's personal etcd role (named after the user) is also assigned to other users, because they would get
+ * its new permissions too.
  */
 async function refuseSharedRole(member: MemberClient, role: string): Promise<void> {
+  // Any client could have given itself the role while authentication was off.
   const others = (await readNames(member)).users.filter((user) => user !== role);
   const roles = await Promise.all(others.map((user) => rolesOf(member, user)));
   const holders = others.filter((_, index) => roles[index]?.includes(role));
@@ -123,8 +125,10 @@ async function refuseSharedRole(member: MemberClient, role: string): Promise<voi
 }
 
 /**
- * Checks an existing etcd user's password before a grant. Throws if the request has a password but the user has none
- * (etcd cannot add one), or if the grant would rely on a password that any client could have set while auth was off.
+ * Checks an existing etcd user's password status before the user is granted permissions.
+ *
+ * @throws {UsageError} if the request would add a password to a passwordless user, which etcd does not support
+ * @throws {UsageError} if the grant is unsafe, because an unknown client may have set the current password
  */
 async function checkPassword(
   member: MemberClient,
@@ -204,8 +208,8 @@ export function prefixOf(range: KeyRange): Buffer | undefined {
 }
 
 /**
- * Returns the options of `cdktf-etcd grant` that recreate the access of these roles, one string per command. The
- * placeholder `PREFIX` appears for a range that is not a prefix, or if the roles have no permissions.
+ * Returns the `cdktf-etcd grant` options that recreate the roles' permissions, e.g. `["--prefix /app/ --read"]`. If no
+ * key prefix can be derived, the options contain the placeholder `PREFIX`.
  */
 export function grantOptionsFor(roles: readonly Role[]): string[] {
   if (roles.some(({ name }) => name === ROOT)) return ["--root"];
@@ -227,7 +231,8 @@ export const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.ke
 /**
  * Returns the shell commands that create a user with a password.
  *
- * @param user if `exists`, the user is deleted first. `access` has options for `cdktf-etcd grant`, e.g. `--read`.
+ * @param user.exists whether the user already exists, so that the commands must delete it first
+ * @param user.access options for `cdktf-etcd grant`, e.g. `--prefix /app/ --read`
  */
 export function passwordCommands(
   { name, exists, access }: { name: string; exists: boolean; access: string },
@@ -289,7 +294,7 @@ interface UserState {
   readonly roleExists: boolean;
   /** Roles of the user. */
   readonly roles: readonly Role[];
-  /** Permissions of the role with the user's name, whether the user has this role or not. */
+  /** Permissions of the etcd role that has the same name as the user, even if the user was not granted that role. */
   readonly permissions: readonly Permission[];
 }
 
@@ -307,8 +312,8 @@ async function readUser(member: MemberClient, name: string): Promise<UserState> 
 }
 
 /**
- * Returns the changes to etcd's users and roles for a grant or revocation. Their order ensures that the user never has
- * more permissions than requested, even if a step fails.
+ * Returns the changes to etcd's users and roles for a grant or revocation. They are ordered so that a failure halfway
+ * grants no unintended access.
  */
 function planSteps(state: UserState, request: GrantRequest): GrantStep[] {
   const { name, kind, permissions, password, isRoot = false } = request;
@@ -341,11 +346,9 @@ export function permissionType({ canRead, canWrite }: Access): "Read" | "Write" 
   return canWrite ? "Readwrite" : "Read";
 }
 
-/**
- * Returns the combined access of all permissions for exactly this range. Other tools can create several permissions for
- * the same keys, which add up.
- */
+/** Returns the read and write access that `permissions` grant on exactly this key range. */
 function accessTo(permissions: readonly Permission[], range: Permission): Access {
+  // Other tools can create several permissions for the same keys, which add up.
   const same = permissions.filter((permission) => isSameRange(permission, range));
   return {
     canRead: same.some(({ canRead }) => canRead),

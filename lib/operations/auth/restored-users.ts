@@ -22,9 +22,10 @@ import { applyAuth, lockedOut, lockoutWarning } from "./authentication";
 import { grantOptionsFor, listPermissions, passwordCommands, userCommand, type GrantReport } from "./grant";
 
 /**
- * Warning that clients with a password must restart after a restore. Their auth tokens contain a Raft index, which a
- * member waits to reach. A restore resets the index, so their requests hang: see `isValidSimpleToken` in
- * https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/simple_token.go.
+ * Warning that clients that log in with a password must restart after a restore. Their requests hang otherwise, because
+ * etcd waits to reach the Raft index in their old auth token, and a restore resets the index.
+ *
+ * @see `isValidSimpleToken` in https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/simple_token.go
  */
 const RESTART_WARNING =
   "warning: clients that log in with a password hang after a restore until they restart; for Patroni, see docs/patroni.md";

@@ -41,12 +41,10 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
   return { ...NO_WORK, summary, run, ...(switches && { needsConsent: true }) };
 };
 
-/**
- * Plans to enable authentication in a new cluster once its members have started. This needs no confirmation, because
- * there are no clients yet that could be locked out.
- */
+/** Returns a task that enables authentication in a new cluster once its members have started. */
 const enableInNewCluster = (machines: Machines | undefined, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
+  // No confirmation is needed: there are no clients yet that could be locked out.
   notes: ["enable authentication when the members have started"],
   run:
     machines === undefined
@@ -74,9 +72,8 @@ async function enableAfterBoot({ outcome }: RunState, context: ChangeContext): P
 }
 
 /**
- * Postpones the authentication changes to the end of the run, for a cluster whose users cannot be read yet, e.g.
- * without a quorum. The returned `run` plans, prints and applies them, and asks before it turns authentication on or
- * off.
+ * Returns a task that plans and applies the `auth` setting at the end of `up` or `roll`. Used when etcd's users cannot
+ * be read up front, e.g. without a quorum.
  */
 const planLater = (machines: Machines, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
@@ -98,8 +95,8 @@ async function planWithUsers(client: ClusterClient, context: ChangeContext) {
 }
 
 /**
- * Returns plan lines that list the users that cdktf-etcd does not manage, with their permissions. Empty unless
- * authentication is about to be enabled.
+ * Returns lines that list the etcd users not managed by cdktf-etcd, for review before authentication is enabled. Empty
+ * if authentication is already on, or stays off.
  */
 async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext): Promise<string[]> {
   const { isAuthEnabled, users } = await listPermissions(client, undefined, io.signal);
@@ -117,8 +114,10 @@ async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext)
 }
 
 /**
- * Applies the definition's `auth` setting. Before it enables authentication, asks for confirmation if etcd has users or
- * permissions that are missing from `shown`, the plan lines that were printed earlier.
+ * Enables or disables authentication to match the definition. Before enabling it, asks for confirmation of any etcd
+ * users or permissions that the printed plan did not list.
+ *
+ * @param shown the lines of the printed plan
  */
 async function applyAsShown(shown: string[], client: ClusterClient, context: ChangeContext): Promise<void> {
   const { cluster, io } = context;

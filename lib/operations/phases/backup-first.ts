@@ -40,14 +40,12 @@ function hasDeletedFiles({ actual, listed }: ClusterState): boolean {
   );
 }
 
-/**
- * Plan entry that postpones the pre-upgrade backup, for a cluster without a quorum. It only sets `isBackupDue`; the
- * `members` phase takes the backup once it has started enough members for a quorum.
- */
+/** A task that postpones the pre-upgrade backup until the cluster has a quorum again. */
 const BACK_UP_LATER: PhaseWork = {
   ...NO_WORK,
   summary: ["take a backup when the members have a quorum"],
   run(state) {
+    // The `members` phase takes the backup once it has started enough members.
     state.isBackupDue = true;
   },
 };

@@ -2,10 +2,7 @@ import { refuseDuringRestore } from "../../backups/restore";
 import { applyQuestion } from "../../project/io";
 import type { ChangeContext } from "./phase";
 
-/**
- * Cancels a restore that was interrupted while it was still stopping the members, after asking the user. `up` and
- * `roll` call this first, because their planning and safety checks need running members.
- */
+/** Asks for confirmation, then cancels a restore that was interrupted while it was still stopping the members. */
 export async function cancelRestore({
   cluster,
   deployment,
@@ -13,6 +10,7 @@ export async function cancelRestore({
   io,
   onChange,
 }: ChangeContext): Promise<void> {
+  // `up` and `roll` do this first, because their planning and safety checks need running members.
   const restore = await deployment.readRestore();
   refuseDuringRestore(restore);
   if (restore?.phase !== "stopping") return;

@@ -1,8 +1,8 @@
 import type { Phase } from "./phase";
 
 /**
- * Phase of `up` and `roll` that runs the target-specific cleanup after all members have been changed, e.g. for removed
- * members. It then stores the cluster's new outputs in the run's result.
+ * Phase of `up` and `roll` that cleans up leftovers, e.g. of removed members, and then reads the cluster's new outputs,
+ * such as its endpoints.
  */
 export const cleanUp: Phase = ({ preparation }) => ({
   ...preparation.cleanUp,

@@ -18,8 +18,9 @@ export const etcdVersion: Phase = (survey, { options: { timeoutMs }, io }) => {
 };
 
 /**
- * Returns the preparation that an upgrade or downgrade of etcd's minor version needs, if any. Undefined if this run
- * cannot restart all members, e.g. because a machine is unreachable.
+ * Plans what must precede a change of etcd's minor version, such as a backup or enabling downgrade mode.
+ *
+ * @returns undefined if nothing is needed, or the version cannot change now, e.g. because a machine is unreachable
  */
 export const releaseChangeOf = ({ scope, clusterState }: Survey): ReleaseChange | undefined =>
   scope === "all" && !hasUnreachable(clusterState) ? planReleaseChange(clusterState) : undefined;

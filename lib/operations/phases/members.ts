@@ -6,8 +6,8 @@ import { NO_WORK } from "../../targets/target";
 import type { Phase, RunState } from "./phase";
 
 /**
- * Phase of `up` and `roll` that starts, adds, restarts and removes members as planned. It also updates the etcd users
- * with which the members themselves authenticate.
+ * Phase of `up` and `roll` that starts, adds, restarts and removes members, and updates the members' own etcd user
+ * accounts to match.
  */
 export const members: Phase = (survey, { cluster, options, io, backUp }) => {
   const { scope, machines, users, steps } = survey;

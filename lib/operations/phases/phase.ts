@@ -27,8 +27,8 @@ export interface PhaseWork extends Work<RunState> {
 }
 
 /**
- * The input of each phase of `up` or `roll`: the cluster's observed state, and the planned member changes (`steps`).
- * These have passed the safety checks in `changes/guards.ts`.
+ * The input of each phase of `up` or `roll`: the cluster's observed state, and the planned member changes (`steps`),
+ * which have passed the safety checks in `changes/guards.ts`.
  */
 export type CheckedSurvey = Survey & { readonly steps: readonly Step[]; readonly preparation: Preparation };
 
@@ -50,7 +50,7 @@ export interface ChangeOptions
 
 /** Mutable state that the phases of one `up` or `roll` share while they run. */
 export interface RunState {
-  /** Whether the plan has changes, in any phase. */
+  /** Whether this run of `up` or `roll` has planned any change to the cluster or its machines. */
   readonly hasChanges: boolean;
   /**
    * The latest observed state of the cluster: from planning at first, then refreshed after members have been changed.
@@ -65,14 +65,14 @@ export interface Outcome {
   /** The backup that was taken before the changes, if any. */
   backup?: Backup | undefined;
   /**
-   * The cluster's outputs, such as its endpoints, after the run. Undefined after a dry run, or if the run has only
-   * removed members ahead of a Terraform deploy.
+   * The cluster's outputs, such as its endpoints, after `up` or `roll`. Undefined after a dry run, or if the user must
+   * still deploy to complete the change.
    */
   outputs?: ClusterOutputs | undefined;
-  /** Whether the run has started or changed members of an existing cluster. */
+  /** Whether `up` or `roll` has started or changed members of an existing cluster. */
   hasChangedMembers?: boolean | undefined;
-  /** Size of the largest database, if the run has started or changed members. */
+  /** Size of the largest member database, used to extend timeouts. Only set if members were started or changed. */
   databaseBytes?: number | undefined;
-  /** Whether the definition's `auth` setting is still to be applied, because no quorum was reachable. */
+  /** Whether etcd authentication must still be set to match the definition, e.g. because no quorum was reachable. */
   isAuthPending?: boolean | undefined;
 }

@@ -7,10 +7,10 @@ import type { Io } from "../../project/io";
 import type { PlannedChange } from "../../terraform/json-output";
 import type { ChangeOptions, CheckedSurvey, PhaseWork } from "./phase";
 
-/** What a run has changed, or in a dry run would change. */
+/** What `up` or `roll` has changed, or in a dry run would change. */
 export interface Changes {
   readonly steps: readonly Step[];
-  /** Descriptions of the changes that are neither to a member nor to a Terraform resource, such as "take a backup". */
+  /** Descriptions of planned actions, such as "take a backup". Member and Terraform changes are listed separately. */
   readonly work: readonly string[];
   /** Paths of the certificates that are created or renewed, and of the keys whose file mode is fixed. */
   readonly certificates: readonly string[];

@@ -21,7 +21,7 @@ interface AwsAccessOptions extends Pick<OpenOptions, "user"> {
  * reconnect after Terraform has replaced instances.
  */
 export class AwsAccess {
-  /** Whether the machine of any member has responded. */
+  /** Whether this computer has reached at least one member's EC2 instance, even if etcd is not running there. */
   isReachable = false;
   private hasResponded = false;
   private tunnels: SsmTunnels | undefined;

@@ -7,13 +7,12 @@ import { CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
 /** Supported Terraform versions. `check` blocks, `terraform_data` and `insecure_value` all need 1.5. */
 const TERRAFORM_VERSIONS = ">= 1.5.0";
 
-/** Supported versions if the state is in S3. Terraform and OpenTofu both added lock files in S3 in 1.10. */
+/** Terraform or OpenTofu versions required if the state is in S3, because S3 lock files were added in 1.10. */
 const TERRAFORM_VERSIONS_FOR_S3_STATE = ">= 1.10.0";
 
 /**
- * The AWS provider's `max_retries`, lowered so that a request fails within about two minutes. If an availability zone
- * has no capacity for an instance, the default of 25 takes 50 minutes, because the provider ignores its timeouts for
- * this error.
+ * The AWS provider's `max_retries`, lowered so that an EC2 capacity error fails the deploy in about two minutes. With
+ * the default of 25, the provider retries for 50 minutes, regardless of its timeouts.
  *
  * @see https://github.com/hashicorp/terraform-provider-aws/issues/43193
  */

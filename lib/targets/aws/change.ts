@@ -14,11 +14,11 @@ import type { AwsMachines } from "./machines";
 import { infrastructureChanges, type PlannedMembers } from "./planned-members";
 
 /**
- * How a run changes a deployed cluster:
- * - `up`: applies Terraform's plan, then changes the members
- * - `deploy`: only applies the plan, like `cdktf deploy`; the `up` command does this if the members are unreachable
- * - `roll`: changes the members, e.g. replaces outdated instances, but leaves other infrastructure alone
- * - `removal`: only removes members and stops their instances; the `roll` command does this if the definition drops any
+ * What the `up` or `roll` command will do to an existing cluster on AWS:
+ * - `up`: apply Terraform's plan, then update the members, e.g. replace outdated EC2 instances
+ * - `deploy`: only apply Terraform's plan, because the members are unreachable
+ * - `roll`: only update the members
+ * - `removal`: only remove the members that were deleted from the cluster definition, and stop their EC2 instances
  */
 export type ChangeKind = "up" | "deploy" | "roll" | "removal";
 
@@ -41,10 +41,10 @@ export function accessAdvice({ outputs }: AwsAccess): string {
 }
 
 /**
- * Plans the actions that accompany the member changes in `steps` on AWS, such as applying Terraform's plan. Returns
- * these actions without running them.
+ * Returns the AWS-specific tasks of an `up` or `roll` command, such as `terraform apply`, for the caller to run later.
  *
- * @throws {UsageError} if the command is `roll`, and Terraform's plan changes the infrastructure
+ * @param steps the planned changes to members, such as restarts
+ * @throws {UsageError} if `change.kind` is `roll`, but Terraform's plan changes infrastructure such as the network
  */
 export function prepareChange(
   change: AwsChange,
@@ -80,7 +80,8 @@ export function prepareChange(
 }
 
 /**
- * Plans the actions for a `roll` that only removes members: stop their instances, then tell the user to deploy.
+ * Returns the tasks for a `roll` command that only removes members. The tasks stop the removed members' EC2 instances,
+ * and then tell the user to run a deploy, which deletes the instances.
  *
  * @param hasOtherSteps whether changes to the remaining members need a second `roll` after that deploy
  */
@@ -101,7 +102,7 @@ function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation 
   };
 }
 
-/** Stops the instances of removed members. Terraform does this when it detaches their volumes. */
+/** Stops the EC2 instances of removed members and detaches their data volumes, with a targeted Terraform apply. */
 async function stopRemoved({ terraform, planned, machines }: AwsChange): Promise<void> {
   const targets = planned.leaving.flatMap(({ guard }) => guard ?? []);
   if (targets.length === 0) return;
@@ -129,13 +130,15 @@ function refuseInfrastructure({ resources }: Plan): void {
   });
 }
 
-/** Names of the members whose instances this run replaces. */
+/** Returns the names of the members whose EC2 instances this `up` or `roll` command replaces. */
 const replacedBy = ({ kind, machines }: AwsChange): string[] =>
   kind === "up" || kind === "roll" ? machines.outdated.map(({ name }) => name) : [];
 
 /**
- * Throws if a change on AWS cannot be applied safely: a removal while the members are unreachable, or an instance
- * replacement that termination protection blocks, or that causes an outage without `allowDowntime`.
+ * Throws if a planned change on AWS would do one of the following:
+ * - remove a member while the cluster is unreachable
+ * - replace an EC2 instance that has termination protection
+ * - replace an EC2 instance in a cluster of one or two members, unless `allowDowntime` is set
  */
 export function checkFeasible(change: AwsChange, allowDowntime: boolean): void {
   const { wanted, staying, leaving } = change.planned;

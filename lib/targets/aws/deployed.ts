@@ -19,20 +19,20 @@ export const deployed: DeployedTarget = {
   backupFolder: undefined,
 };
 
-/** Errors that do not prove that etcd answered: a firewall or VPN that blocks connections causes them too. */
+/** Connection errors that may come from a firewall or VPN that blocks traffic, rather than from etcd. */
 const BLOCKED: ProblemKind[] = ["refused", "timed-out", "disconnected", "unknown"];
-/** Errors that do not prove that etcd answered: a firewall or VPN that intercepts TLS causes them too. */
+/** TLS errors that may come from a firewall or VPN that intercepts TLS, rather than from etcd. */
 const INSPECTED: ProblemKind[] = ["tls", "speaks-tls", "speaks-plain-text", "server-certificate-unknown-ca"];
 
-/** Whether a status request got an answer, even an error, that came from etcd and not from a firewall or VPN. */
+/** Whether a status request is known to have reached etcd. False for errors that a firewall or VPN can also cause. */
 export const isFromEtcd = ({ problem }: EndpointStatus): boolean =>
   problem === undefined || !(isOutOfReach(problem.kind) || [...BLOCKED, ...INSPECTED].includes(problem.kind));
 
 /**
- * Opens an AWS Session Manager tunnel to each member, if `aws.sessionManager` is on and no member answers directly, or
- * if `isForced` is set. The caller must close the tunnels.
+ * Opens AWS Session Manager tunnels to the members if no member answers directly and `aws.sessionManager` is on. With
+ * `isForced`, always opens the tunnels. The caller must close them.
  *
- * @param isOptional print why no tunnel can be opened, instead of throwing an error
+ * @param isOptional whether a failure to open the tunnels is printed instead of thrown
  * @returns the tunnels; undefined if the caller should connect directly
  * @throws {ExternalError} if no tunnel can be opened, e.g. without the AWS CLI
  */
@@ -59,7 +59,7 @@ export async function route(
   }
 }
 
-/** The command that prints the console of a member's instance, which shows why the member did not start. */
+/** Returns the AWS CLI command that prints the console output of a member's EC2 instance, to debug a failed start. */
 export function consoleCommand({ aws, members }: ClusterOutputs, memberName: string): string {
   const instanceId = members.find(({ name }) => name === memberName)?.aws?.instanceId;
   return `aws ec2 get-console-output --latest --output text --region ${aws?.region} --instance-id ${instanceId}`;

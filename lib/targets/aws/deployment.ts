@@ -73,8 +73,8 @@ export class AwsDeployment implements Deployment {
   }
 
   /**
-   * Checks that Terraform is installed, and that the CA certificates of a deployed cluster are on this machine. Without
-   * them, e.g. in a new checkout, `up` would create a CA that the members do not trust.
+   * Checks that Terraform is installed, and that the CA certificates generated for a deployed cluster are on this
+   * computer. Without the certificates, e.g. in a new checkout, `up` would create a CA that the members do not trust.
    */
   preflight(): Promise<void> {
     const { name, tls } = this.cluster;
@@ -202,8 +202,8 @@ export class AwsDeployment implements Deployment {
   }
 
   /**
-   * Refuses the teardown if `aws.preventDestroy` is set. No option overrides this, so that deleting data needs a
-   * reviewed change in the definition.
+   * Throws if `aws.preventDestroy` forbids destroying the cluster. No command-line flag overrides this, so that
+   * deleting data requires a reviewed change to the cluster definition.
    */
   private checkProtection(): void {
     const { name, aws } = this.cluster;
@@ -214,8 +214,8 @@ export class AwsDeployment implements Deployment {
   }
 
   /**
-   * Refuses to destroy the cluster if its S3 bucket is in use and lacks `force_destroy`, or has backups that the user
-   * has not agreed to delete.
+   * Throws if destroying the cluster would delete backups in S3 without `--delete-backups`. Also throws if Terraform
+   * would fail to delete the non-empty bucket, because `force_destroy` is off.
    *
    * @param plan Terraform's destroy plan, which has the bucket's name even if a failed deploy has left no outputs
    */
@@ -241,7 +241,7 @@ export class AwsDeployment implements Deployment {
     });
   }
 
-  /** Prints how to list the final snapshots, which Terraform takes of the data volumes that it deletes. */
+  /** Prints the AWS CLI command that lists the final EBS snapshots of deleted data volumes, if Terraform took any. */
   private reportSnapshots(changes: readonly PlannedChange[]): void {
     const { name, aws } = this.cluster;
     const isDeleted = changes.some(

@@ -16,9 +16,9 @@ const NEEDED_CREDENTIALS =
   "use AWS credentials in the environment that allow s3:ListBucket, s3:GetEncryptionConfiguration, s3:GetObject and s3:PutObject for this bucket, and kms:Decrypt and kms:GenerateDataKey for its key; a role that only Terraform's provider assumes is not used";
 
 /**
- * A lock that lets only one command at a time change a cluster. It is an S3 object that its holder keeps rewriting, so
- * it needs no etcd quorum. Terraform's state lock is not enough: a command runs Terraform once per member, and a killed
- * command would leave the state locked.
+ * A lock that lets only one command at a time change a cluster on AWS. It is an S3 object that the holder keeps
+ * renewing, so it works without an etcd quorum.
+ * Terraform's state lock cannot do this job: it covers only one of a command's Terraform runs, and it never expires.
  */
 export class BucketLock {
   private readonly name = runName();

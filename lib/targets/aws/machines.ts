@@ -47,7 +47,7 @@ export class AwsMachines implements Machines {
   private readonly deployed: ClusterOutputs["members"];
   private listed: readonly ListedMember[];
   private rows: readonly EndpointStatus[] = [];
-  /** Queue of instance replacements. Only one Terraform may run, even if several members are repaired together. */
+  /** Promise chain that replaces EC2 instances one after another, because only one Terraform may run at a time. */
   private queue: Promise<unknown> = Promise.resolve();
   private replacementMs = TYPICAL_REPLACEMENT_MS;
 
@@ -129,17 +129,18 @@ export class AwsMachines implements Machines {
     };
   }
 
-  /**
-   * Remembers which members have corrupt data, so that their instances are replaced. The new instance of a member that
-   * was removed from etcd moves the old data aside when it boots.
-   */
+  /** Remembers which members have corrupt data, so that this command later replaces their EC2 instances. */
   noteCorruption(clusterState: ClusterState): void {
+    // A corrupt member is removed from etcd first, so its new instance moves the old data aside when it boots.
     this.corrupt = clusterState.listed.flatMap((member) =>
       isCorrupt(member, clusterState) ? member.name : [],
     );
   }
 
-  /** The members whose instances must still be replaced: for new settings, on request, or if corrupt or stopped. */
+  /**
+   * The members whose EC2 instances this command has yet to replace. The possible reasons are a changed configuration,
+   * corrupt data, a stopped instance, or a request from the user.
+   */
   get outdated(): readonly PlannedMember[] {
     return this.planned.wanted.filter(
       ({ name, settings, actualSettings }) =>
@@ -191,7 +192,7 @@ export class AwsMachines implements Machines {
   }
 
   /**
-   * Replaces the instance of the step's member if it is outdated, after any replacements that are already queued.
+   * Replaces a member's EC2 instance if it is outdated. Waits for earlier replacements to finish first.
    *
    * @returns false if the instance is up to date, or cannot be replaced safely now
    */
@@ -236,12 +237,10 @@ export class AwsMachines implements Machines {
     return true;
   }
 
-  /**
-   * Whether the member's instance may be stopped now. This protects the quorum, but is always true for the only voter.
-   * If there is no quorum, stopping a running instance requires `allowDowntime`.
-   */
+  /** Whether the cluster's current health allows stopping this member's EC2 instance in order to replace it. */
   private canSpare({ member, kind }: Step, { hasQuorum, listed, actual }: ClusterState): boolean {
     const others = listed.filter(({ name, isLearner }) => name !== member && !isLearner);
+    // The checks below protect the quorum. That is impossible for the only voter, and needless for a stopped instance.
     if (others.length === 0 || this.isStopped(member)) return true;
     // From here, a firewall that rejects connections looks like members that are down.
     if (!hasQuorum) return this.options.allowDowntime === true;
@@ -255,9 +254,9 @@ export class AwsMachines implements Machines {
   }
 
   /**
-   * Polls the cluster until `isReached` returns true, and prints what the member is waiting for. Throws on timeout.
+   * Polls the cluster until `isReached` returns true, and prints the progress of member `name`. Throws on timeout.
    *
-   * @param goal completes the message "waiting until it …"
+   * @param goal the awaited condition, as text for messages, e.g. `is healthy`
    */
   private async waitFor(
     name: string,
@@ -289,10 +288,7 @@ export class AwsMachines implements Machines {
     }
   }
 
-  /**
-   * Creates the error for a member that did not become ready in time. Without a quorum, this is a `LostDataError`: the
-   * members' disks cannot be read from here, so lost data is a possible cause.
-   */
+  /** Creates the error, with troubleshooting advice, for a member that did not become ready in time. */
   private timeoutError(name: string, message: string, clusterState: ClusterState): ExternalError {
     const { hasQuorum, listed, wanted, actual } = clusterState;
     // Without a quorum, several members time out together, and share this remedy.
@@ -319,16 +315,15 @@ export class AwsMachines implements Machines {
     }
     if (hasQuorum) return new ExternalError(message, { remedy: lines.join("\n") });
 
+    // The members' disks cannot be read from here, so lost data is a possible cause of the missing quorum.
     lines.push("only if the data is damaged, and the cluster has no quorum without it:");
     return new LostDataError(message, { remedy: lines.join("\n") });
   }
 
-  /**
-   * Whether the member answered the last status request. The error with which a learner rejects the request counts as
-   * an answer, because learners do not accept logins.
-   */
+  /** Whether the member answered the last status request. A "not supported for learner" error counts as an answer. */
   private responds(name: string): boolean {
     const row = this.rowOf(name);
+    // Learners do not accept logins, so even a healthy one can reject the request.
     return row?.status !== undefined || row?.problem?.kind === "learner";
   }
 

@@ -11,7 +11,7 @@ import type { PlanJson, PlannedChange, ResourceValues } from "../../terraform/js
 export interface DeployedInstance {
   readonly member: string;
   readonly isStopped: boolean;
-  /** Whether the instance has termination protection after the plan. */
+  /** Whether the EC2 instance will have termination protection once Terraform's plan is applied. */
   readonly isProtected: boolean;
 }
 
@@ -19,17 +19,17 @@ export interface DeployedInstance {
 export interface LeavingMember {
   readonly name: string;
   /**
-   * Terraform address of the resource whose existence stops `cdktf deploy` from deleting this member. `roll` deletes
-   * the resource after it has removed the member from etcd. The resource is the member's volume attachment, or its
-   * network interface if the member has no instance.
+   * Terraform address of the resource that blocks `cdktf deploy` until `cdktf-etcd roll` has removed this member from
+   * etcd and deleted the resource. This is the member's volume attachment or, without an EC2 instance, its network
+   * interface. Undefined if the plan has no such resource.
    */
   readonly guard: string | undefined;
 }
 
 export interface PlannedMember extends WantedMember {
   /**
-   * The settings that the member's instance will have once Terraform's plan is applied. They can differ from the
-   * definition, because an existing instance keeps its settings until it is replaced.
+   * Settings that the member's EC2 instance actually has, e.g. `aws.instanceType`; they may lag behind the cluster
+   * definition. For an instance that is yet to be created, these are the values from the definition.
    */
   readonly actualSettings: WantedMember["settings"];
   /** Terraform address of the member's `aws_instance` resource. */
@@ -42,7 +42,7 @@ export interface PlannedMembers {
   /** The existing EC2 instances that Terraform's plan keeps, and whose members are still in the definition. */
   readonly staying: readonly DeployedInstance[];
   readonly leaving: readonly LeavingMember[];
-  /** How many members have an instance before the plan. */
+  /** Number of the cluster's existing EC2 instances, not counting any that Terraform's plan replaces. */
   readonly instanceCount: number;
 }
 
@@ -117,13 +117,14 @@ function refuseDataLoss(ofCluster: Changes, isWanted: (name: string) => boolean)
 }
 
 /**
- * Finds a member's volume attachment in a Terraform plan, or its network interface if it has no instance: see
- * {@link LeavingMember.guard}. Attachments have no tags, so they are found by instance ID.
+ * Finds a removed member's EBS volume attachment in a Terraform plan, or its network interface if the member has no EC2
+ * instance. That resource blocks `cdktf deploy` until the member has left etcd: see {@link LeavingMember.guard}.
  */
 function guardOf(name: string, ofCluster: Changes, all: Changes): Changes[number] | undefined {
   const ofMember = ofCluster.filter(({ change }) => memberOf(change.before) === name);
   const id = ofMember.find(({ type }) => type === "aws_instance")?.change.before?.id;
   if (id === undefined) return ofMember.find(({ type }) => type === "aws_network_interface");
+  // Attachments have no tags, so they are found by instance ID.
   return all.find(
     ({ type, change }) => type === "aws_volume_attachment" && change.before?.instance_id === id,
   );
@@ -143,8 +144,8 @@ export function refuseExchange({ wanted, staying, leaving, instanceCount }: Plan
 }
 
 /**
- * Returns the planned Terraform changes that count as infrastructure changes, which `roll` must not apply. These do not
- * count: new or replaced instances and volume attachments, updated alarms, and deleted etcd tarballs.
+ * Returns the planned Terraform changes that go beyond replacing members' EC2 instances, e.g. a changed security group.
+ * The `roll` command refuses to apply such changes.
  */
 export function infrastructureChanges(changes: readonly PlannedChange[]): PlannedChange[] {
   return changes.filter(({ type, action, address }) => {
@@ -176,13 +177,13 @@ export function refuseOtherChanges(changes: readonly PlannedChange[], resource: 
 }
 
 /**
- * Throws if a Terraform plan changes resources in the user's stack that are not part of the cluster. Only the user's
- * own `cdktf deploy` may change those, because the synthesized stack may be out of date.
+ * Throws if a Terraform plan changes resources that share the user's stack but do not belong to the cluster.
  *
  * @param ownResources addresses of the cluster's resources; undefined if the stack has no others
  * @throws {UsageError} if the plan changes other resources
  */
 export function refuseOutsideChanges(plan: PlanJson, ownResources: readonly string[] | undefined): void {
+  // Only the user's own `cdktf deploy` may change other resources, because the synthesized stack may be out of date.
   const others = (plan.resource_changes ?? [])
     .filter(({ change }) => change.actions.some((action) => !["no-op", "read"].includes(action)))
     .map(({ address }) => address)

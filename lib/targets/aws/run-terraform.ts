@@ -46,7 +46,7 @@ export function stateOf(cluster: AwsCluster): StateLocation {
 }
 
 /**
- * Checks that no resources are left in the local state file when the state is configured to be in S3.
+ * Throws if the user has configured an S3 backend, but has not yet moved the local Terraform state there.
  *
  * @throws {ExternalError} if `aws.state` was added after a deploy, and the resources are still in the old file
  */

@@ -32,9 +32,9 @@ export async function readOutputs(stack: Stack): Promise<ClusterOutputs | undefi
 }
 
 /**
- * Runs `terraform plan` and queries the members. Returns the cluster's state, from which the changes are planned.
+ * Inspects a cluster on AWS before `up` or `roll` changes it: runs `terraform plan`, and queries the reachable members.
  *
- * @throws {UsageError} if the change would harm the cluster, or `pki/` is out of date
+ * @throws {UsageError} if the change would harm the cluster, or the certificates in `pki/` are out of date
  * @throws {ExternalError} if the plan fails, or `roll` cannot reach the members
  */
 export async function surveyStack(
@@ -118,8 +118,8 @@ function kindOf(command: "up" | "roll", access: AwsAccess, { leaving }: PlannedM
 }
 
 /**
- * Returns the inspection result for a cluster that is not deployed yet: it has no members, and the only action is to
- * apply Terraform's plan. The new instances then form the cluster by themselves.
+ * Returns the state (no members) and the pending work of an AWS cluster that is not deployed yet. The only work is to
+ * apply the Terraform plan, because the new EC2 instances form the cluster by themselves.
  */
 function surveyFirstDeploy(stack: Stack, { hasChanges, resources, summary }: Plan): Survey {
   const run = () => (hasChanges ? stack.terraform.apply() : undefined);

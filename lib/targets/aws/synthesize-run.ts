@@ -17,8 +17,8 @@ interface SynthesizedStack {
 }
 
 /**
- * Synthesizes the cluster's stack to a new folder, so that other deploys and `cdktf synth` cannot change it while
- * Terraform runs. The folder is nested as deep as `cdktf.out/stacks/NAME`, so relative paths in the state stay valid.
+ * Synthesizes the cluster's stack to a new folder, so that other deploys and `cdktf synth` cannot change the files
+ * while Terraform runs.
  *
  * @param plannedFiles in a dry run, the certificates that a real run would have issued: see {@link PLANNED_FILES}
  */
@@ -30,6 +30,7 @@ export async function synthesizeRun(
   makePrivateFolder(join(output, "runs"));
   // A run that fails or is killed can leave its plan and state here.
   ignoreInGit(join(output, "runs"));
+  // The folder is nested as deep as `cdktf.out/stacks/NAME`, so that relative paths in the state stay valid.
   const folder = await mkdtemp(join(output, "runs", `${stackId(cluster)}-`));
   const app = new App({ outdir: output, context: { ...context, [PLANNED_FILES]: plannedFiles } });
   const stack = new AwsStack(app, cluster);

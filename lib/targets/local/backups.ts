@@ -73,7 +73,7 @@ export async function copy(from: string, to: string, start = 0): Promise<void> {
 
 export const preparedDirOf = (stateDir: string): string => join(stateDir, "restoring");
 
-/** Deletes the data that a restore has prepared, but not moved into place. */
+/** Deletes the `restoring/` folder, in which a restore builds the members' new data directories. */
 export function discardPrepared(stateDir: string): void {
   rmSync(preparedDirOf(stateDir), { recursive: true, force: true });
 }

@@ -12,9 +12,9 @@ export interface CurrentEtcd {
   readonly release: string;
   /** Path of the etcd binary that the members run, or ran last. The file may no longer exist. */
   readonly etcd: string;
-  /** Whether a member is running the binary {@link etcd}, and the file has not changed since that member started. */
+  /** Whether a member is running, and its etcd binary on disk is unchanged since that member started. */
   readonly isUnchanged: boolean;
-  /** The oldest etcd release that any member runs, or last ran on its data. It determines the cluster version. */
+  /** The oldest etcd release among all members, including stopped ones. It determines the cluster version. */
   readonly dataRelease: string;
   readonly running: "all" | "some" | "none";
 }
@@ -24,7 +24,7 @@ interface LastRun extends EtcdBinary {
   readonly startedAt?: string | undefined;
 }
 
-/** Returns the etcd binary and release that local members run, or ran last; undefined if the cluster has no data. */
+/** Returns the etcd binary and release that local members run, or ran last; undefined if unknown or never started. */
 export function currentEtcd(cluster: LocalCluster, stateDir: string): CurrentEtcd | undefined {
   // The definition may have new names for all members.
   const { members = [] } = readLocalRecord(stateDir) ?? {};

@@ -138,7 +138,7 @@ export class LocalDeployment implements Deployment {
     };
   }
 
-  /** Returns a certificate installer that does nothing, because local members read their files from `pki/`. */
+  /** Returns a certificate installer that does nothing, because local members read the original certificate files. */
   certificates(): MemberCertificates {
     const { members } = this.options.deployed ?? this.cluster;
     return {
@@ -194,8 +194,8 @@ function checkSuppliedTlsFiles({ tls, members }: LocalCluster): void {
 }
 
 /**
- * Returns the names of removed members that still have a process or data, e.g. after an interrupted `up`. Returns none
- * if the cluster has no quorum.
+ * Returns the names of removed members that still have a process or data, e.g. after an interrupted `up`. Returns an
+ * empty list without a quorum, because etcd cannot then confirm the removals.
  */
 function leftovers(clusterState: ClusterState): string[] {
   const { actual, listed, hasQuorum } = clusterState;

@@ -14,7 +14,7 @@ interface FindEtcdOptions extends Pick<ResolveEtcdOptions, "offline" | "signal" 
   /**
    * The etcd binary and release that the members run, or ran last.
    *
-   * @default - none: the cluster is new, or is being restored with a different release
+   * @default - none, e.g. for a new cluster, or for a restore with a different release
    */
   readonly current?: CurrentEtcd | undefined;
 }
@@ -47,6 +47,7 @@ export async function findEtcd(cluster: LocalCluster, options: FindEtcdOptions):
   });
 
   checkReleaseChange(current, found.release);
+  // Validating the definition is not enough, because an unpinned release is only known once the binary has been found.
   checkSettings(cluster, found.release);
   return found;
 }
@@ -68,7 +69,7 @@ export async function findLocalTools(
 }
 
 /**
- * Checks an upgrade or downgrade against the release that last used the members' data.
+ * Checks that the members can be upgraded or downgraded from their current etcd release to `release`.
  *
  * @throws UsageError if the members cannot switch directly to `release`
  */
@@ -77,10 +78,7 @@ function checkReleaseChange(current: CurrentEtcd | undefined, release: string): 
   if (refusal !== undefined) throw refusal;
 }
 
-/**
- * Throws if the definition has settings that this etcd release does not support. Validating the definition is not
- * enough, because an unpinned release is only known once the binary has been found.
- */
+/** Throws if `etcd.settings` in the cluster definition has a key that this etcd release does not support. */
 function checkSettings(cluster: LocalCluster, release: string): void {
   const unknown = SETTING_KEYS.filter(
     (key) => cluster.etcd.settings[key] !== undefined && !isKnownTo(key, release),

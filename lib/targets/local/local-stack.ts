@@ -15,7 +15,7 @@ const TERRAFORM_VERSIONS = ">= 1.4.0";
 
 /**
  * The Terraform stack that lets `cdktf deploy` and `cdktf destroy` manage a local cluster. Its provisioners run
- * `cdktf-etcd up` and `down`, so it needs no provider and no network.
+ * `cdktf-etcd up` and `down`, so Terraform has no provider to download.
  */
 export class LocalStack extends EtcdStack {
   /**

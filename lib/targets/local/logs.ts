@@ -7,7 +7,7 @@ import { explainSystemError } from "../../common/messages";
 import type { LogRequest } from "../target";
 
 const POLL_MS = 200;
-/** How much of the end of a log file is searched for its last lines. */
+/** Maximum number of bytes to read from the end of a log file when showing its last lines. */
 const TAIL_BYTES = 1024 * 1024;
 
 /** Streams a local member's log file. With `since`, the rotated file `FILE.1` is read first. */

@@ -271,11 +271,14 @@ export async function stopMembers(
   await stopLeaderLast(names, running.get(leader ?? ""), (some) => allDone(some.map(stop)));
 }
 
-/** Derives the project folder from a member's `ETCD_DATA_DIR`. If the project was moved, this is the old path. */
+/** Returns the project folder in which a member was started: its `ETCD_DATA_DIR` up to `/.cdktf-etcd/`. */
 const projectFolderIn = (variables: ReadonlyMap<string, string>): string =>
   (variables.get("ETCD_DATA_DIR") ?? "").split("/.cdktf-etcd/")[0]!;
 
-/** Extracts from a member's `ETCD_*` variables and release the settings whose change requires a restart. */
+/**
+ * Converts a member's `ETCD_*` variables and etcd release to a map with readable keys, such as `client URL`. Comparing
+ * the old and the new map shows whether the member needs a restart.
+ */
 function settingsOf(
   variables: ReadonlyMap<string, string>,
   release: string | undefined,
@@ -299,7 +302,7 @@ function settingsOf(
   };
 }
 
-/** Returns the settings that are only known for a running process: its binary, and the CAs that it has loaded. */
+/** Returns an etcd process's binary path and CA hashes as a map. A change to either value requires a restart. */
 const processSettings = ({ etcd, trust }: { etcd: string; trust: string }): Record<string, string> => ({
   "etcd binary": etcd,
   "CA certificates": trust,

@@ -80,8 +80,8 @@ export class LocalTarget implements DeploymentTarget {
   }
 
   /**
-   * Returns the `triggers_replace` value of the Terraform resource that runs `up`. It keeps its last value if no member
-   * needs a change, so that Terraform's plan is empty.
+   * Returns the `triggers_replace` value that decides whether Terraform runs `cdktf-etcd up` again. If no member needs
+   * a change, the previous value is returned, so that Terraform's plan is empty.
    */
   private async trigger(): Promise<string> {
     const { cluster, stateDir } = this;
@@ -104,7 +104,7 @@ export class LocalTarget implements DeploymentTarget {
     }
   }
 
-  /** Renders the member's `etcd.env`, for the default release if none is pinned. */
+  /** Renders the member's `etcd.env` file. Assumes the default etcd release if the cluster definition sets none. */
   memberFiles(name: string): MemberFile[] {
     const { cluster, stateDir } = this;
     const { release = DEFAULT_RELEASE } = cluster.etcd;

@@ -4,7 +4,7 @@ import { isInFuture } from "../../backups/select";
 import { quotedCommand } from "../../common/advice";
 import type { Facts } from "./host";
 
-/** A member's machine, with its backups and the status that it reports for `etcd.backup.copyCommand`. */
+/** A member's machine, with its backups and the status of the job that copies them away (`etcd.backup.copyCommand`). */
 interface Machine {
   readonly name: string;
   readonly backups: readonly Backup[];
@@ -13,7 +13,7 @@ interface Machine {
 
 const KEY = "etcd.backup.copyCommand";
 const RETRY = "`sudo systemctl start etcd-backup-copy`";
-/** How long a backup may wait for `etcd.backup.copyCommand` before `verify` fails: two missed hourly runs. */
+/** How long a backup may wait to be copied by `etcd.backup.copyCommand` before `verify` fails: two hourly runs. */
 const MAX_WAIT_MS = 2 * 3_600_000;
 
 /**

@@ -33,14 +33,14 @@ interface Listing {
 
 interface Copy {
   readonly host: Host;
-  /** SHA-256 of the backup file on this machine; undefined if the file is damaged or unreadable. */
+  /** SHA-256 of the backup file on a member's machine; undefined if the file is damaged or cannot be read over SSH. */
   readonly sha256: string | undefined;
 }
 
 interface StoreOptions extends OpenOptions {
   /**
-   * Whether a machine refuses to store a regular backup that would leave too little disk space for etcd. The limit is
-   * the same as for hourly backups. Restores leave this off, so that the limit cannot block them.
+   * Whether to refuse a regular backup if storing it would leave too little disk space for etcd. It is off during
+   * restores, so that this check cannot block them.
    *
    * @default false
    */
@@ -64,8 +64,10 @@ export class SshBackupStore implements BackupStore {
   }
 
   /**
-   * The machines on which to look for backups: all that can run commands and do not belong to a different cluster.
-   * Machines without etcd are included, because `down` keeps backups. Throws if there are none.
+   * The machines to search for backups: those where SSH and sudo work, unless they belong to a different cluster. This
+   * includes machines without etcd, because `down` keeps backups.
+   *
+   * @throws {ExternalError} if no machine can be searched
    */
   private get hosts(): Host[] {
     const { fleet } = this;
@@ -146,11 +148,12 @@ export class SshBackupStore implements BackupStore {
     });
   }
 
-  /** Stores a backup in each machine's folder. Unlike the hourly backups, it deletes nothing to make room. */
+  /** Uploads a backup to the backup folder of each usable machine. Never deletes older backups to make room. */
   async add(file: string, facts: BackupFacts): Promise<Backup> {
     const backup = { ...facts, id: backupName(facts), sizeBytes: statSync(file).size };
     // Backups of the other kinds are the first step of a recovery.
     const leavesReserve = this.options.leavesReserve === true && facts.kind === "regular";
+    // The space that is reserved for etcd is the same as for hourly backups.
     const store: Call = ["store_backup", this.folder, backup.id, backup.sizeBytes, String(leavesReserve)];
 
     // A former machine without a record may have a new owner.

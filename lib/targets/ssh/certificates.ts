@@ -31,7 +31,7 @@ export function checkPki(fleet: Fleet, options: OpenOptions, io: Progress, comma
 
 /**
  * Throws if the local `pki/` folder lacks the CAs that the members trust, because new CAs would lock out all clients.
- * Only warns if the user has already created new CAs, e.g. with `pki init`, and has set `allowDowntime`.
+ * With `allowDowntime`, different CAs only cause a warning, but missing CA files are still an error.
  */
 function checkCas(
   fleet: Fleet,
@@ -59,8 +59,8 @@ function checkCas(
 }
 
 /**
- * Returns the certificates on the machines, including those of members that are stopped, have lost their data, or are
- * missing from an outdated definition.
+ * Returns the member certificates that were installed from `pki/` on the cluster's reachable machines. This includes
+ * members that are stopped, have lost their data, or are not in the definition.
  */
 function installedCertificates(fleet: Fleet): DeployedCertificate[] {
   const wanted = wantedTrust(fleet.cluster) ?? "";
@@ -82,9 +82,9 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
 export type Pair = ReturnType<typeof changedPairs>[number];
 
 /**
- * Returns a member's certificate and key pairs that differ between the local `pki/` folder and its machine.
+ * Compares a member's certificate/key pairs in the local `pki/` with those on `host`, and returns the changed pairs.
  *
- * @param members the machines that must already trust a certificate's CA for its pair to be marked `isUsable`
+ * @param members the members' machines. A pair gets `isUsable: false` unless they all trust its CA.
  */
 export function changedPairs(fleet: Fleet, host: Host, name: string, members: readonly Host[]) {
   const layout = pkiLayout(fleet.cluster);
@@ -115,11 +115,13 @@ export const installPairs = (host: Host, pairs: readonly Pair[]): Promise<unknow
   host.change(["put_tls", ...pairs.flatMap(({ files }) => files.flat())]);
 
 /**
- * Returns the deployed members' names, and a function that installs their renewed certificates over SSH. Throws if the
- * local `pki/` folder is outdated. Uses the saved member list, because the definition may have been edited.
+ * Returns the deployed members' names, and a function that installs their renewed certificates over SSH.
+ *
+ * @throws {UsageError} if the local `pki/` folder is outdated
  */
 export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progress): MemberCertificates {
   checkPki(fleet, options, io, quotedCommand("up"));
+  // The saved member list is used, because the definition may have been edited.
   const members = fleet.record.machines.flatMap(({ name, address }) => {
     const host = fleet.hosts.find(({ machine }) => machine.address === address);
     return host !== undefined && fleet.isRecordedMember(host) ? { name, host } : [];
@@ -147,11 +149,12 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
 }
 
 /**
- * Returns a member's certificate and key pairs that were renewed in `pki/`, but are not on its machine yet. A
- * certificate with changed names or a changed lifetime does not count as renewed.
+ * Returns a member's certificate and key pairs that were renewed in the local `pki/` folder, but are not installed on
+ * its machine yet. A certificate counts as a renewal only if it has the same names as the installed one, and either has
+ * the same lifetime or expires with its CA.
  *
- * @throws {ExternalError} if the machine cannot be used, or a certificate on it expires soon and `pki/` has a
- * replacement that is not a usable renewal
+ * @throws {ExternalError} if SSH or sudo fails on the machine
+ * @throws {ExternalError} if an installed certificate expires soon, and its replacement is not a valid renewal
  */
 function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
   const { failure } = host;

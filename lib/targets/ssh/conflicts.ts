@@ -120,7 +120,7 @@ function etcdPaths(cluster: SshCluster, host: Host, { existing }: Facts): string
   return lines(existing).filter((path) => !given.includes(path) && !path.startsWith(oldDataPrefix));
 }
 
-/** Returns the paths of the TLS files that the user must put on the machine. Empty if `pki/` provides them. */
+/** Returns the paths of the TLS files that the user must put on the machine. Empty if `pki/` is used, or TLS is off. */
 export function givenCertificates({ tls }: SshCluster, { machine }: Host): string[] {
   if (tls === undefined || tls.pkiFolder !== undefined) return [];
   const planes = [tls.client, tls.peer].map((plane) => tlsFilesOf(plane, machine.name));
@@ -128,8 +128,8 @@ export function givenCertificates({ tls }: SshCluster, { machine }: Host): strin
 }
 
 /**
- * Reports Debian or Ubuntu packages, such as `etcd-server`, for which `apt purge` would delete etcd's data folder and
- * user, and disable `etcd.service`. This includes removed packages, because dpkg keeps their purge scripts.
+ * Reports Debian or Ubuntu packages, such as `etcd-server`, that would delete etcd's data on `apt purge`. This includes
+ * removed packages, because dpkg keeps their purge scripts.
  *
  * @param isInstalled whether cdktf-etcd has already set up this machine; the problems are then only warnings
  */
@@ -137,6 +137,7 @@ function oldPackageProblems(facts: Facts, isInstalled: boolean): Problem[] {
   const { purgeScripts = "", existing } = facts;
   const { mountPoint, dataDir, oldDataPrefix } = MACHINE;
   const isOurData = (path: string): boolean => path === `${dataDir}/member` || path.startsWith(oldDataPrefix);
+  // These scripts also delete the user etcd, and disable etcd.service.
   const scripts = [...purgeScripts.matchAll(/^\/var\/lib\/dpkg\/info\/(\w[\w.+:-]*)\.postrm$/gm)];
 
   return scripts.map(([script, name = ""]) => {
@@ -151,7 +152,7 @@ function oldPackageProblems(facts: Facts, isInstalled: boolean): Problem[] {
   });
 }
 
-/** Returns a shell command that moves etcd's data aside, and then runs `apt purge`, which would have deleted it. */
+/** Returns a shell command that purges an etcd package with `apt`, after moving etcd's data to a safe folder. */
 function purgeCommand(packageName: string, { dataFolder, existing }: Facts): string {
   const { mountPoint } = MACHINE;
   const aside = `${mountPoint}-old-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`;

@@ -16,8 +16,8 @@ import { findOnPath } from "../../common/run-program";
 import type { TunnelFailure } from "../../verification/options";
 
 /**
- * `ssh -o` options for the shared (ControlMaster) connection to a machine, which counts as lost after 20 s without a
- * response. They override the user's SSH configuration.
+ * `ssh -o` options for the shared (ControlMaster) connection to a machine, such as its 20 s keepalive timeout. They
+ * override the user's SSH configuration.
  */
 const MASTER_OPTIONS = [
   "ControlMaster=yes",
@@ -31,7 +31,7 @@ const MASTER_OPTIONS = [
   "LogLevel=INFO",
 ];
 
-/** Marker printed before the remote user ID, to find it in SSH output. It is random, so no login script prints it. */
+/** Random marker that is printed before the remote user ID, to distinguish the ID from the output of login scripts. */
 const USER_TAG = `@user-${randomUUID()}`;
 
 /**
@@ -40,7 +40,7 @@ const USER_TAG = `@user-${randomUUID()}`;
  */
 const MASTER_COMMAND = `sh -c 'echo ${USER_TAG} $(id -u); exec cat >/dev/null'`;
 
-/** Longest path of a temporary folder that leaves room for socket names. macOS limits socket paths to 103 bytes. */
+/** Maximum path length of the temporary folder for SSH sockets, because macOS limits socket paths to 103 bytes. */
 const MAX_TMPDIR_LENGTH = 60;
 
 const asOptions = (options: readonly string[]): string[] => options.flatMap((option) => ["-o", option]);
@@ -79,8 +79,8 @@ export class SshConnection {
   }
 
   /**
-   * Connects to all machines at once. On a terminal, `ssh` then asks for host keys and passwords, machine by machine.
-   * Connections that cannot be opened have a {@link failure}.
+   * Opens SSH connections to the machines in parallel; a failed connection is returned with {@link failure} set. On a
+   * terminal, logins that need a password or a host key confirmation are retried one at a time.
    */
   static async to(
     machines: readonly SshMachine[],
@@ -128,7 +128,10 @@ export class SshConnection {
     master.once("exit", () => (this.failure ??= CONNECTION_LOST));
   }
 
-  /** Returns the `ssh` options for prompts and host key checks. Writes any pinned key to a `known_hosts` file. */
+  /**
+   * Returns the `ssh` options for prompts and host key checks. If the machine has a configured `hostKey`, writes it to
+   * a temporary `known_hosts` file that the options refer to.
+   */
   private prepareLogin(mayAsk: boolean): string[] {
     const { hostKey } = this.machine;
     const batchMode = mayAsk ? "no" : "yes";
@@ -159,13 +162,11 @@ export class SshConnection {
     return child;
   }
 
-  /**
-   * Forwards a free local port to this address, and sets {@link tunnel}. `ssh` cannot choose a free port, so it listens
-   * on a Unix socket, to which this process relays the connections.
-   */
+  /** Opens an SSH tunnel from a free local port to `host:port`, and stores the local address in {@link tunnel}. */
   async openTunnel({ host, port }: Address): Promise<void> {
     if (this.server !== undefined) return;
     this.clientPort = port;
+    // `ssh` cannot choose a free port, so it listens on a Unix socket, to which this process relays the connections.
     const file = join(this.folder, "client");
     const server = (this.server = createServer({ noDelay: true }, (near) => {
       const far = connect(file);
@@ -260,16 +261,14 @@ export function untilPrinted(
   return Promise.race([printed, once(child, "close", { signal }).then(() => undefined)]);
 }
 
-/**
- * Timeout for testing whether etcd's client port is reachable without an SSH tunnel. It exceeds a round trip to any
- * continent, and a false timeout only means that a tunnel is used.
- */
+/** Timeout for testing whether etcd's client port is reachable without an SSH tunnel. */
 const DIRECT_TIMEOUT_MS = 1000;
 
 /** Whether this computer can connect to the client port without SSH. */
 export async function isDirectlyReachable({ host, port }: Address): Promise<boolean> {
   const socket = connect(port, host);
   try {
+    // The timeout exceeds a round trip to any continent, and a false timeout only means that a tunnel is used.
     await once(socket, "connect", { signal: AbortSignal.timeout(DIRECT_TIMEOUT_MS) });
     return true;
   } catch {

@@ -6,7 +6,10 @@ import { backupFolderOf } from "../../rendering/backup-files";
 import type { Fleet } from "./fleet";
 import { lines, type Facts, type Host, type Problem } from "./host";
 
-/** Throws if `etcd.dataDir` has changed: the data would seem lost, and `down` would delete the wrong files. */
+/**
+ * Throws if `etcd.dataDir` has changed since the cluster was deployed. With a new path, the data would seem lost, and
+ * `down` would delete the wrong files.
+ */
 export function refuseOtherDataFolder(fleet: Fleet): void {
   for (const host of fleet.own) {
     const installed = fleet.installedOn(host).variables.get("ETCD_DATA_DIR");
@@ -20,8 +23,10 @@ export function refuseOtherDataFolder(fleet: Fleet): void {
 }
 
 /**
- * Reports unrelated files in a machine's `etcd.dataDir`, and folders whose permissions are unsafe or lock etcd out. The
- * shell functions `check_data_folder` and `closed_folders` provide the input.
+ * Reports these problems with the folders on a machine:
+ * - `etcd.dataDir` contains unrelated files before etcd is installed
+ * - users other than root can write to `etcd.dataDir` or a parent folder
+ * - the user `etcd` cannot enter a folder on the path to its data, binaries, configuration or certificates
  */
 export function* dataFolderProblems(
   fleet: Fleet,
@@ -29,6 +34,7 @@ export function* dataFolderProblems(
   { openDataFolder, closedFolders, dataEntries }: Facts,
   isNew: boolean,
 ): Iterable<Problem> {
+  // The facts come from the shell functions `check_data_folder` and `closed_folders`.
   const { dataDir } = fleet.cluster;
   const backups = `${backupFolderOf(fleet.cluster).folder}/`;
   const foreign = lines(dataEntries).find((path) => !backups.startsWith(`${path}/`));

@@ -34,7 +34,10 @@ import { SshRestore } from "./restore-machines";
 export class SshDeployment implements Deployment {
   readonly cancelRestore = () => NO_WORK;
   readonly savedMembers: ClusterState["listed"];
-  /** Installs, starts and stops members. It can install etcd only after {@link preflight} has detected CPU types. */
+  /**
+   * Installs, starts and stops members over SSH. It can install etcd only after {@link preflight} has detected the
+   * machines' CPU architectures.
+   */
   private machines: SshMachines;
 
   constructor(
@@ -124,9 +127,10 @@ export class SshDeployment implements Deployment {
   }
 
   /**
-   * Describes the pending updates of files and certificates on existing members, as lines for the plan that the user
-   * confirms. Omits updates that `steps` already imply.
+   * Returns the lines that announce file and certificate updates in the printed plan, for example
+   * `etcd-0: update its files without a restart`.
    *
+   * @param steps the planned member changes. Updates that are part of a step, e.g. a new member's files, are omitted.
    * @param waiting names of the members whose changes are postponed while a machine is unreachable
    * @param planned in a dry run, the certificates that a real run would have issued
    */
@@ -235,8 +239,8 @@ function describeCleanUp(fleet: Fleet, host: Host): string {
 }
 
 /**
- * Throws if etcd lists a member on a machine that is neither in the definition nor proven to belong to the cluster
- * ({@link Fleet.unconfirmed}). Otherwise, `up` would treat the member as added by hand, and forget its machine.
+ * Throws if etcd lists a member on a machine that `up` ignores, because the machine's entry in the saved machine list
+ * may be forged ({@link Fleet.unconfirmed}). Otherwise, `up` would forget that machine without uninstalling etcd.
  */
 function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: ClusterState): void {
   const names = unconfirmed

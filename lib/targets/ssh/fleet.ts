@@ -28,12 +28,12 @@ interface FleetOptions extends Progress {
 export class Fleet {
   readonly wanted: Host[] = [];
   former: Host[] = [];
-  /** Names of the members in the saved cluster record when this command started. */
+  /** Names of the members that the cluster had when this command started. */
   previousNames: readonly string[] = [];
   record: SshRecord;
   /**
-   * Machines that a saved cluster record lists, but that are ignored because the entry may be forged. They are not in
-   * the definition, in this computer's copy of the record, or in a majority of the machines' copies.
+   * Machines that are ignored, because their entry in the cluster's saved machine list may be forged. To be trusted, a
+   * machine must be in the definition, in this computer's copy of the list, or in most machines' copies.
    */
   unconfirmed: readonly SshMachine[] = [];
   private readonly locks: Held[] = [];
@@ -48,7 +48,8 @@ export class Fleet {
   }
 
   /**
-   * Connects to the machines, and locks them until `use` has settled. Hosts that cannot be used have a `failure`.
+   * Connects to the cluster's machines over SSH, and runs `use`. The machines stay locked against other runs meanwhile,
+   * unless `withoutLock` is set. A failed connection does not throw, but sets that host's `failure`.
    *
    * @throws {ExternalError} if another run has the lock
    */
@@ -84,7 +85,7 @@ export class Fleet {
     return [...this.wanted, ...this.former];
   }
 
-  /** The machines that can run commands over SSH, and whose saved cluster record says they belong to this cluster. */
+  /** The machines that are marked as part of this cluster, by the name and ID in their `/etc/etcd/cdktf-etcd.json`. */
   get own(): Host[] {
     return this.hosts.filter((host) => this.isOwn(host));
   }
@@ -95,12 +96,13 @@ export class Fleet {
   }
 
   /**
-   * The deployed members that are still in the definition, but whose machines do not respond to SSH. Empty if none of
-   * the cluster's machines can be used.
+   * The members whose machines do not respond to SSH. Only includes members that are deployed and still in the cluster
+   * definition. Empty if no machine of the cluster responds, which `preflight` reports as an error instead.
    */
   get unreachable(): (UnreachableMember & { readonly host: Host })[] {
     return this.wanted.flatMap((host) => {
       const { unreachableCause: cause, command: check } = host.connection;
+      // If no machine of the cluster can be used, `preflight` must fail instead of tolerating them all.
       if (cause === undefined || this.own.length === 0 || !this.isRecordedMember(host)) return [];
       return { host, name: host.label, cause, check };
     });
@@ -118,9 +120,8 @@ export class Fleet {
   }
 
   /**
-   * Warnings about the cluster records saved on the machines: copies that are invalid, and copies or listed machines
-   * that the other machines do not confirm. A merely outdated copy causes no warning, because a machine can miss an
-   * update.
+   * Warnings about invalid or possibly forged copies of `cdktf-etcd.json`, the file on each machine that lists the
+   * cluster's machines and members.
    */
   get warnings(): string[] {
     const { record } = this;
@@ -130,6 +131,7 @@ export class Fleet {
       if (copy.serial === 0) return `${start}, which is invalid`;
 
       const expected = this.unconfirmed.length > 0 ? { ...record, machines: copy.machines } : record;
+      // An outdated copy causes no warning, because a machine can miss an update.
       if (isDeepStrictEqual(copy, expected) || copy.serial < record.serial) return [];
       return `${start}, which the other machines do not confirm; unless a run was interrupted, check who changed it`;
     });
@@ -149,7 +151,10 @@ export class Fleet {
     return parseRecord(this.facts.get(host)?.["record"]);
   }
 
-  /** Returns what was installed on a machine at the last {@link inspect}; nothing if it is not part of the cluster. */
+  /**
+   * Returns a machine's etcd release, configuration and data state, as of the last {@link inspect}. A machine that is
+   * not part of this cluster is reported as having nothing installed.
+   */
   installedOn(host: Host): Installed {
     return parseInstalled(this.isOwn(host) ? this.facts.get(host)! : {}, this.cluster.dataDir);
   }
@@ -161,8 +166,8 @@ export class Fleet {
   }
 
   /**
-   * Saves the cluster record (machines, member list and latest restore) on this computer and on the reachable machines.
-   * Having this file marks a machine as part of the cluster.
+   * Saves the cluster's machine list, member list and restore progress as a JSON file, on this computer and on the
+   * cluster's reachable machines.
    */
   async save(changes: Partial<Pick<SshRecord, "members" | "restore">> = {}): Promise<void> {
     const machines = this.hosts.map(({ machine }) => machine);
@@ -185,6 +190,7 @@ export class Fleet {
         if (host.connection.unreachableCause !== undefined || this.facts.get(host)?.["record"] === text) {
           return;
         }
+        // This file marks the machine as part of the cluster.
         await this.tolerateOnFormerHost(host, host.change(["put", MACHINE.recordFile, "0644", text]));
         this.facts.set(host, { ...this.facts.get(host), record: text });
       }),

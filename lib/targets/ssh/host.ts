@@ -65,10 +65,10 @@ export type Call = readonly [MachineFunction | BackupFunction | "rm" | "systemct
 /** Named results of a script that ran on a machine over SSH. The script prints each with `fact NAME VALUE`. */
 export type Facts = Readonly<Partial<Record<string, string>>>;
 
-/** Splits a value that a machine has reported into its non-empty lines. */
+/** Splits text, such as the output of a remote command, into its non-empty lines. */
 export const lines = (fact = ""): string[] => fact.split("\n").filter((line) => line !== "");
 
-/** How long a machine keeps a command's lock after its heartbeats stop, e.g. because the SSH connection was lost. */
+/** How long a machine stays locked after the lock holder's last heartbeat, e.g. if the SSH connection is lost. */
 export const HOLD_SECONDS = 30;
 const HEARTBEAT_MS = 5000;
 const SSH_FAILED = 255;
@@ -76,8 +76,8 @@ const SSH_FAILED = 255;
 const LOCKED = 75;
 const ROOT_MARKER = `@root-${randomUUID()}`;
 /**
- * Random marker that remote scripts print before each result, to set results apart from other output. It is never in a
- * command line, where other users of the machine could read it.
+ * Random marker that remote scripts print before each result, to set results apart from other output. It is sent on
+ * standard input, because other users of the machine could read it in a command line.
  */
 const TAG = randomUUID();
 const WRONG_PASSWORD = /, try again\.?$/m;
@@ -100,9 +100,12 @@ export class HostLockedError extends ExternalError {
 
 /** Runs commands as root on a machine. */
 export class Host {
-  /** This run's lock on the machine, if it has taken one. Once the lock is lost, no command starts. */
+  /** This process's lock on the machine, if it has one. If the lock is lost, further remote commands are refused. */
   lock: Held | undefined;
-  /** Maps the member's `address` and `clientAddress` to this machine's matching IP addresses. Set by `preflight`. */
+  /**
+   * The machine's own IP addresses to which its `address` and `clientAddress` resolve, e.g. `db1.example.com` to
+   * `["10.0.0.5"]`. Empty until `preflight` has run.
+   */
   resolved: ReadonlyMap<string, readonly string[]> = new Map();
   private sudoFailure: TunnelFailure | undefined;
   private password: string | undefined;
@@ -129,9 +132,9 @@ export class Host {
   }
 
   /**
-   * Checks that commands can run as root, and asks for the sudo password if needed. Sets {@link failure} if not.
+   * Checks that commands can run as root, and sets {@link failure} if not. Asks for the sudo password if needed.
    *
-   * @param askPassword resolves with undefined if there is no terminal
+   * @param askPassword prompts for the password; resolves with undefined if there is no terminal
    */
   async becomeRoot(askPassword: () => Promise<string | undefined>): Promise<void> {
     if (this.failure !== undefined || this.connection.isRoot) return;
@@ -156,10 +159,10 @@ export class Host {
   }
 
   /**
-   * Runs commands in one root shell on the machine, and returns the named values that they print.
+   * Runs shell functions as root on the machine, all in one shell. Returns the name/value pairs that they print.
    *
-   * @param inputFile local file for the standard input of the calls
-   * @throws {ExternalError} if a call fails, or the connection is lost
+   * @param inputFile local file to send to the shell's standard input
+   * @throws {ExternalError} if a function fails, or the connection is lost
    */
   async run(calls: readonly Call[], inputFile?: string): Promise<Facts> {
     const child = this.start(calls);
@@ -182,7 +185,7 @@ export class Host {
     return this.run([["begin"], ...calls]);
   }
 
-  /** Copies a file of the machine to a new local one that only its owner can read. */
+  /** Downloads the file at `path` on the machine to the local `file`, which is created with mode 0600. */
   download(path: string, file: string, offsetBytes = 0): Promise<void> {
     return this.receive(["send", path, offsetBytes], file);
   }
@@ -198,8 +201,7 @@ export class Host {
   }
 
   /**
-   * Runs a shell function on the machine, and streams its output. Closes the function's standard input when the caller
-   * stops reading.
+   * Runs a shell function on the machine, and streams its output.
    *
    * @throws {ExternalError} if the machine cannot be used, or the call fails
    */
@@ -213,6 +215,7 @@ export class Host {
       const [stderr] = await ended;
       if (child.exitCode !== 0) throw this.error(child.exitCode, stderr);
     } finally {
+      // This signals to the remote function that the caller has stopped reading.
       child.stdin.end();
     }
   }
@@ -263,13 +266,11 @@ export class Host {
     return child;
   }
 
-  /**
-   * Starts bash as root on the machine, with sudo if needed. `sudo -k` ignores cached credentials; otherwise, sudo
-   * could leave the password on standard input, and bash would run it as a command.
-   */
+  /** Starts bash as root on the machine, with sudo if needed. */
   private shell(): Child {
     const { connection, password } = this;
     if (connection.isRoot) return connection.spawn("bash -s");
+    // `-k` ignores cached credentials. Otherwise, sudo could leave a password on standard input for bash to run.
     if (password === undefined) return connection.spawn("env LC_ALL=C sudo -k -n bash -s");
     // sudo-rs cannot read the password if the `env` of uutils starts it.
     const child = connection.spawn(
@@ -325,7 +326,7 @@ function sudoRemedy(stderr: string): string {
   return `${onTerminal}let the user run all commands with sudo and NOPASSWD, or set ssh.user: root`;
 }
 
-/** Yields a remote command's output after the marker `data follows`, which skips anything that login scripts print. */
+/** Yields a remote command's output after the marker `data follows`, so that login script output is left out. */
 async function* sentData(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
   const marker = `${TAG} data follows\0`;
   let head = Buffer.alloc(0);
@@ -338,7 +339,7 @@ async function* sentData(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
   }
 }
 
-/** Returns the last line of error output, but skips tar's closing line, which does not name the cause. */
+/** Returns the last line of a command's error output, ignoring `tar: Exiting …`, which does not name the cause. */
 const lastLine = (output: string): string =>
   output
     .split(/[\r\n]+/)

@@ -42,7 +42,7 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
   readonly checksums: string;
 }
 
-/** Parses what the shell function `inspect` has reported about a machine. */
+/** Parses the output of the remote shell function `inspect`: a machine's etcd release, files, services and data. */
 export function parseInstalled(facts: Facts, dataFolder: string): Installed {
   const { unit = "", env = "", files = "", logStart = "", started, release, binary, trust } = facts;
   const variables = variablesIn(env);
@@ -91,7 +91,10 @@ function variablesIn(env: string): Map<string, string> {
   return new Map(env.split("\n").flatMap(parse));
 }
 
-/** Returns the settings that require a restart of the member when they change. */
+/**
+ * Returns the values that require a member's restart when they change: its etcd configuration, release, trusted CAs and
+ * systemd unit. The keys are display names, such as `peer URL`.
+ */
 function settingsOf(
   variables: ReadonlyMap<string, string>,
   build = "none none",
@@ -111,12 +114,15 @@ function settingsOf(
   };
 }
 
-/** Returns a member's TLS files in `pki/` as pairs of the name on the machine and the local path. */
+/** Returns a member's TLS files in `pki/`, each as `[file name on the machine, local path]`. */
 export function tlsSources(cluster: SshCluster, memberName: string): [string, string][] {
   return cluster.tls?.pkiFolder === undefined ? [] : Object.entries(memberTlsFiles(cluster, memberName));
 }
 
-/** Hashes of the CAs in `pki/`; undefined if there are none. */
+/**
+ * Returns short hashes of the client and peer CAs in the local `pki/` folder, e.g. `1a2b3c4d 5e6f7a8b`. Undefined if
+ * the cluster does not use `pki/`, or a CA file is missing.
+ */
 export function wantedTrust(cluster: SshCluster): string | undefined {
   const { clientCa, peerCa } = pkiLayout(cluster);
   if (cluster.tls?.pkiFolder === undefined) return undefined;
@@ -170,7 +176,8 @@ export class Installation {
   }
 
   /**
-   * Returns whether a machine's certificates or other files need an update by {@link refresh}; undefined if not.
+   * Returns what is out of date on a machine, for {@link refresh} to update: `"certificates"` if any TLS file is,
+   * `"files"` if only other files or systemd units are, or undefined if nothing is.
    *
    * @param planned in a dry run, the certificates that a real run would have issued; their files may not exist
    */
@@ -201,7 +208,10 @@ export class Installation {
     return tlsSources(this.cluster, this.member.name).some(([, file]) => certificates.includes(file));
   }
 
-  /** Returns the remote commands that update certificates, files and systemd units without restarting etcd. */
+  /**
+   * Returns the remote commands that update certificates, files and systemd units without restarting etcd. The commands
+   * also delete any data that an unfinished restore has prepared (`restoring-*`).
+   */
   refresh(installed: Installed): Call[] {
     return [
       ...this.writeTls(installed),

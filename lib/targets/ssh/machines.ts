@@ -33,7 +33,7 @@ import { clientUrlOf } from "./network";
 
 /** Exit code of the `timeout` program when its command has timed out. */
 const TIMED_OUT = "124";
-/** Maximum attempts to start a newly added member. etcd exits if the peer it contacts does not know of it yet. */
+/** Maximum attempts to start a new member. Retries are needed, because etcd exits if a peer does not know it yet. */
 const JOIN_ATTEMPTS = 3;
 const JOIN_RETRY_MS = 1000;
 
@@ -44,7 +44,7 @@ export class SshMachines implements Machines {
   /** Machines to which this run has copied etcd. */
   private readonly staged = new Set<Host>();
   private readonly direct = new Set<Host>();
-  /** Machines of existing members that were found blank, because they were reinstalled or replaced. */
+  /** Machines of existing members on which this cluster is no longer installed, e.g. after an OS reinstallation. */
   private readonly emptied: readonly Host[];
   private hasQuorum = false;
 
@@ -91,12 +91,13 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * The etcd users to create (`wanted`), so that members can take backups with authentication on, and the users to
-   * delete (`former`), because removed members still have valid certificates. Undefined if members need no users.
+   * The etcd user names with which members log in to take backups: `wanted` for the members in the definition, and
+   * `former` for removed members. Undefined unless the certificates come from `pki/`.
    */
   get users(): MemberUsers | undefined {
     const { cluster, previousNames } = this.fleet;
     const wanted = memberUsers(cluster, cluster.tls?.operator, cluster.members);
+    // The users of removed members must be deleted, because their certificates are still valid.
     return wanted && { wanted, former: previousNames.filter((name) => !wanted.includes(name)) };
   }
 
@@ -172,8 +173,8 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * Completes an entry of etcd's member list with the name and client URL of the machine at its peer address. An entry
-   * without a name, which means "never started", stays unchanged unless that machine has etcd data.
+   * Returns an entry of etcd's member list with its name and client URL filled in, by finding the machine that has its
+   * peer URL. The entry is unchanged if there is no such machine, or the member has neither a name nor data yet.
    */
   private identify(member: ListedMember): ListedMember {
     const [peerUrl = ""] = member.peerUrls;
@@ -279,7 +280,7 @@ export class SshMachines implements Machines {
     return new (isDamaged ? DamagedDataError : ExternalError)(message, { remedy });
   }
 
-  /** Stops all members, so that they stay stopped after a reboot. */
+  /** Stops etcd on the cluster's reachable machines, and disables its service, so that a reboot does not start it. */
   async stopAll(onStopped: (host: Host) => void): Promise<void> {
     const { fleet } = this;
     await Promise.allSettled(fleet.running.map((host) => this.ensureRoute(host)));
@@ -295,7 +296,7 @@ export class SshMachines implements Machines {
     if (moved !== undefined) this.io.onLine(`${memberName}: stopped, and moved its data to ${moved}`);
   }
 
-  /** Installs new certificates on running members. This needs no quorum, so it also recovers from expired ones. */
+  /** Installs new certificates on running members. This needs no quorum, so it works even if the old ones expired. */
   async renewCertificates(): Promise<void> {
     for (const [host, pairs] of this.renewals) {
       await installPairs(host, pairs);
@@ -304,7 +305,10 @@ export class SshMachines implements Machines {
     }
   }
 
-  /** The new certificates and keys to install on each running member, limited to those all running members trust. */
+  /**
+   * The new certificates and keys to install on each running member. A certificate is included only if all running
+   * members already trust its CA.
+   */
   get renewals(): [Host, Pair[]][] {
     const { fleet } = this;
     const { running } = fleet;
@@ -316,10 +320,10 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * Finishes a cluster change: updates the files that need no restart, and uninstalls etcd from the machines of removed
-   * members.
+   * Finishes a cluster change: updates the files that need no restart and, if there is a quorum, uninstalls etcd from
+   * the machines of removed members.
    *
-   * @param waiting postponed steps. Their members are not updated, so that the next `up` still finds them outdated.
+   * @param waiting postponed member changes; these members keep their old files, so that the next `up` updates them
    */
   async finish(waiting: readonly Step[] = []): Promise<void> {
     const { fleet } = this;

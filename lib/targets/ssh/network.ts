@@ -14,7 +14,7 @@ import type { Call, Facts, Host, Problem } from "./host";
 
 const words = (text = ""): string[] => text.split(/\s+/).filter((word) => word !== "");
 
-/** Returns the strings that are IP addresses on which a member can listen. */
+/** Returns the strings that are IP addresses a member may use. This excludes e.g. link-local IPv6 addresses. */
 const ipAddressesIn = (texts: readonly string[]): string[] =>
   texts.flatMap((text) => {
     const parsed = memberAddress.safeParse(text);
@@ -38,7 +38,10 @@ function lookedUp(cluster: SshCluster, facts: Facts, address: string): string[] 
   return words(facts[`resolved${addressesOf(cluster).indexOf(address)}`]).filter((word) => isIP(word) !== 0);
 }
 
-/** Resolves the member's `address` and `clientAddress`, and keeps only the IP addresses that its machine has. */
+/**
+ * Maps a member's `address` and `clientAddress`, which may be DNS names, to the IP addresses that they resolve to.
+ * Leaves out IP addresses that are not assigned to the member's machine.
+ */
 export function resolveOwn(cluster: SshCluster, { machine }: Host, facts: Facts): Map<string, string[]> {
   // The kernel writes IPv6 addresses without colons.
   const ownIps = ipAddressesIn(words(facts["addresses"]).map((word) => word.replace(/\w{4}(?=\w)/g, "$&:")));
@@ -91,8 +94,9 @@ export function* addressProblems({ cluster }: Fleet, host: Host, facts: Facts): 
 }
 
 /**
- * Reports peers whose names a machine cannot resolve. For a new member with TLS, also reports routes whose source IP is
- * not the member's address, because its peers would reject the connection.
+ * Reports problems that keep a machine from connecting to its peers:
+ * - it cannot resolve a peer's host name
+ * - as a new member with TLS, it would connect from a source IP other than its member address, which peers may reject
  */
 export function* routeProblems(
   { cluster }: Fleet,
@@ -149,7 +153,7 @@ export function refuseOtherAddress(fleet: Fleet): void {
   }
 }
 
-/** Returns a member's client URL. A machine that is no longer in the definition uses its saved address. */
+/** Returns the client URL of the member on the given machine, e.g. `https://10.0.0.5:2379`. */
 export const clientUrlOf = ({ tls, ports }: SshCluster, { machine }: Host): string =>
   urlOf(tls === undefined ? "http" : "https", machine.clientAddress ?? machine.address, ports.client);
 
@@ -181,11 +185,9 @@ export function refuseMovedClients(fleet: Fleet): void {
   );
 }
 
-/**
- * Throws if the definition changes the peer port of an existing cluster. SSH clusters need their own check, because
- * their machines are matched to etcd's member list by address and port.
- */
+/** Throws if the definition changes the peer port of an existing cluster. */
 export function refuseMovedPeers(fleet: Fleet, { listed }: ClusterState): void {
+  // SSH clusters need their own check, because machines are matched to etcd's member list by address and port.
   const old = fleet.own
     .flatMap((host) => installedUrl(fleet, host, PEER_URL) ?? [])
     .filter((url) => listed.some(({ peerUrls }) => peerUrls.includes(url)))

@@ -31,7 +31,7 @@ const ARCHITECTURES: Readonly<Record<string, Architecture>> = { x86_64: "amd64",
 /** Oldest supported systemd version: the first with `SystemCallFilter=@system-service`. */
 const OLDEST_SYSTEMD = 239;
 const MIB = 2 ** 20;
-/** Minimum free disk space. `data` fits five 64 MB WAL files and a small database; `programs`, two etcd releases. */
+/** Minimum free disk space for etcd's `data` (five WAL files and a small database) and `programs` (two releases). */
 const MIN_FREE_MIB = { data: 512, programs: 256 };
 /** Minimum memory: what a machine with 512 MiB reports after the kernel has reserved its share. */
 const MIN_MEMORY_MIB = 400;
@@ -43,7 +43,10 @@ const SLOW_DISK_MS = 10;
 const DISK_WRITES = 20;
 /** Maximum difference between the machines' clocks. Above it, etcd warns "prober found high clock drift". */
 const MAX_CLOCK_DIFFERENCE_MS = 1000;
-/** How far a machine's clock may lag behind this computer's. New certificates and backups get this computer's time. */
+/**
+ * How far a machine's clock may lag behind this computer's. The lag matters, because this computer sets the timestamps
+ * of new certificates and backups.
+ */
 const MAX_CLOCK_BEHIND_MS = 30_000;
 
 /**
@@ -129,9 +132,9 @@ function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isDryRun
 }
 
 /**
- * Returns advice for two cases in which the user should not simply replace an unreachable machine: all machines are
- * unreachable, or the cluster has machines that the definition lacks, so the definition may be outdated. Otherwise
- * returns undefined.
+ * Returns extra advice for a preflight error about unreachable machines in these cases, and otherwise undefined:
+ * - all machines are unreachable: see the recovery guide
+ * - the cluster has reachable machines that the definition lacks: get the latest definition
  */
 function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefined {
   const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);
@@ -313,7 +316,7 @@ function clockProblems(surveys: readonly HostSurvey[]): HostProblem[] {
   });
 }
 
-/** Reports blocked peer ports, by trying the connections from and to new members. */
+/** Reports peer ports that a firewall blocks, by testing TCP connections to and from the machines of new members. */
 async function firewallProblems(
   surveys: readonly HostSurvey[],
   isNew: (host: Host) => boolean,

@@ -42,8 +42,8 @@ const restoreSchema = z.object({
 } satisfies Record<keyof Restore, z.ZodType>);
 
 /**
- * Schema of an ID or name in the saved member list. A value with unusual characters becomes `unknown` instead of
- * failing, because a member that was added by hand can have any name.
+ * Schema of a member's ID or name in the saved member list. A value with unusual characters is parsed as `unknown`
+ * rather than rejected, because a member that was added by hand can have any name.
  */
 const word = z
   .string()
@@ -65,13 +65,13 @@ const identitySchema = z.object({
 });
 
 /**
- * Schema of the cluster record: a JSON file with the cluster's identity, machines and member list, which is readable
- * even while etcd is down. Every machine has a copy, so any computer with the definition and `pki/` can run `up`.
+ * Schema of `cdktf-etcd.json`, the file that records a cluster's name, ID, machines and members. Every machine has a
+ * copy, so that `up` can read it from any computer, even while etcd is down.
  */
 export const recordSchema = identitySchema.extend({
-  /** Version of the cluster record, which grows with each change. It is 0 if the record is unsaved or invalid. */
+  /** Counter that grows with each change to the saved cluster description; 0 if that is invalid or not saved yet. */
   serial: z.number().nonnegative(),
-  /** The `etcd.dataDir` with which the cluster was deployed; undefined in an unsaved or invalid cluster record. */
+  /** The `etcd.dataDir` with which the cluster was deployed; undefined if it is not known. */
   dataDir: dataFolder.optional(),
   /** The cluster's machines, including those that are about to join or leave. */
   machines: z.array(
@@ -101,8 +101,10 @@ export const emptyRecord = ({ name, id }: Pick<SshRecord, "name" | "id">): SshRe
 });
 
 /**
- * Parses the cluster record, the JSON file that lists a cluster's machines and members. Returns undefined without a
- * valid cluster name and ID. If other fields are invalid, returns a record with empty lists, which `up` can repair.
+ * Parses `cdktf-etcd.json`, the file that lists a cluster's machines and members.
+ *
+ * @returns undefined if the cluster's name or ID is invalid. If a different field is invalid, only the name and ID are
+ * kept, so that `up` can repair the file.
  */
 export function parseRecord(text = ""): SshRecord | undefined {
   const value = tryParseJson(text);
@@ -110,14 +112,17 @@ export function parseRecord(text = ""): SshRecord | undefined {
 }
 
 export interface ChosenRecord {
-  /** The trusted copy of the cluster record, without machines that neither the definition nor other copies confirm. */
+  /**
+   * The cluster's saved description, which lists its machines and members. Each machine stores a copy; this is the copy
+   * chosen as trustworthy, without any machine entries that may be forged.
+   */
   readonly record: SshRecord;
   readonly unconfirmed: SshRecord["machines"];
 }
 
 /**
- * Chooses which copy of the cluster record (the saved list of machines and members) to trust, since a machine could
- * forge its copy. Takes the newest that matches this computer's copy or a majority of the copies, or else the oldest.
+ * Chooses which copy of the cluster's saved machine and member lists to trust, because a machine could forge its copy.
+ * Takes the newest copy that this computer or most machines also have. If there is none, takes the oldest copy.
  *
  * @param found the copies read from the machines
  * @param local this computer's copy, which is used if no machine has a valid copy

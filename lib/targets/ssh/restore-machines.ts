@@ -18,8 +18,8 @@ import type { SshMachines } from "./machines";
 /** Restores a backup on the members' machines over SSH, and saves the restore's progress on each of them. */
 export class SshRestore implements RestoreMachines {
   /**
-   * The machines that were usable when the restore began. This includes machines that the restore removes from the
-   * cluster, because the pre-restore backup may need the database of one of them.
+   * The machines on which SSH and sudo worked when the restore began. Machines that are leaving the cluster are
+   * included, because the restore may need to back up their old data.
    */
   private readonly hosts: Fleet["hosts"];
 

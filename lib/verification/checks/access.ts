@@ -79,15 +79,18 @@ function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
   );
 }
 
-/** Returns the advice to enable TLS: through the cluster definition if there is one, otherwise with etcd's `flags`. */
+/**
+ * Returns the advice to show for a cluster without TLS. If the cluster has a definition file, the advice is to change
+ * that file. Otherwise, it is to set the given etcd command-line `flags`.
+ */
 const enableTlsRemedy = (flags: string): string =>
   hasDefinition()
     ? `Enable TLS. On AWS, this takes a new cluster. Elsewhere, ${changeByRestoreAdvice("remove tls: false")}.`
     : `Enable TLS: set ${flags}.`;
 
 /**
- * Checks that the peer port rejects connections without a peer certificate. A client that can connect as a peer can
- * write any data: users and roles do not apply to Raft.
+ * Checks that the peer port rejects connections without a peer certificate. This matters because peers bypass etcd's
+ * permissions, and can write any data.
  */
 export const peerAccess: Check = {
   id: "peer-access",

@@ -39,13 +39,19 @@ import { permissionBypass } from "./releases";
 interface AuthenticationState {
   readonly member: CheckedMember;
   readonly status: StatusAnswer;
-  /** Whether authentication is enabled; `undefined` if the member does not respond. */
+  /**
+   * The result of asking the member whether authentication is enabled. `undefined` if it was not asked, because its
+   * status request had failed for a reason other than login or permissions.
+   */
   readonly enabled?: Answer<boolean>;
   /** The result of testing whether the etcd user may read and write the test keys; `undefined` if not tested. */
   readonly allowed?: Answer<void> | undefined;
 }
 
-/** The remedy for a user who may not read the status: https://github.com/etcd-io/etcd/issues/21663 */
+/**
+ * The advice to show if etcd denies a status request, which some releases allow only for the root role:
+ * https://github.com/etcd-io/etcd/issues/21663
+ */
 const STATUS_NEEDS_ROOT =
   "Use a user with the role root, or upgrade: 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11 report the status only to such users.";
 
@@ -76,11 +82,10 @@ export const authentication: Check = {
   },
 };
 
-/**
- * Checks that etcd authentication is enabled or disabled as the definition says. It is not part of the mandatory
- * {@link authentication} check, because a mismatch would then block maintenance such as `defrag`.
- */
+/** Checks that etcd authentication is enabled or disabled as the cluster definition says. */
 export const authSetting: Check = {
+  // This is separate from the mandatory `authentication` check, so that a mismatch does not block maintenance such as
+  // `defrag`.
   id: "auth-setting",
   title: "authentication setting",
   skip: ({ expectation }) => (expectation?.auth === undefined ? "auth is not set" : undefined),
@@ -122,10 +127,11 @@ const problemsOf = (...answers: (Answer<unknown> | undefined)[]) =>
   answers.flatMap((answer) => (answer?.ok === false ? [answer.problem] : []));
 
 /**
- * Converts a failed request of a security check to a "could not be checked" finding. A learner is simply skipped: it
- * rejects most requests by design, and has the same users as the voting members.
+ * Converts a failed etcd request to a "could not be checked" finding. Learners reject most requests by design, so such
+ * a rejection becomes a plain `skipped` finding instead.
  */
 export const unanswered = ({ kind, message }: EndpointProblem): Finding =>
+  // Skipping a learner is safe, because it has the same users as the voting members.
   kind === "learner" ? skipped(message) : unfinished(message);
 
 /** Returns a `skipped` finding if the member's authentication could not be checked, for example after a timeout. */
@@ -206,14 +212,11 @@ function accessFailure(
   );
 }
 
-/**
- * Returns advice with the `grant` command that gives the etcd user access to the test keys of `verify`. The command
- * needs an administrator. It logs in as root, or with the operator certificate if the definition has `auth: true`,
- * because root may then have no password.
- */
+/** Returns advice to run the `grant` command, so that the etcd user can read and write the test keys of `verify`. */
 function grantRemedy(context: CheckContext): string {
   const { expectation } = context;
   const args = `${quoteForShell(userLabel(context))} --prefix ${verificationPrefix} --read --write`;
+  // `grant` needs an administrator. With `auth: true`, root may have no password, so the operator certificate is used.
   return expectation?.auth === true
     ? `Run ${quotedCommand(`grant ${args}`, AS_OPERATOR)}.`
     : `With root's password in ETCDCTL_PASSWORD, run \`${commandFor("grant", { user: "root" })} ${args}\`.`;
@@ -232,8 +235,8 @@ function accessFailures(context: CheckContext, all: readonly AuthenticationState
 }
 
 /**
- * Returns a failure if the members differ in their auth revision, which counts the changes to users and roles. Such
- * members may accept different users.
+ * Returns a failure if the members have different auth revisions (etcd's counter of changes to users and roles),
+ * because they may then accept different users.
  */
 async function differingRevisions(
   context: CheckContext,
@@ -276,7 +279,7 @@ function knownIssues(members: readonly AuthenticationState[]): Finding[] {
 }
 
 /**
- * Whether authentication is enabled on this member. The user's password is not sent, so this works even if it is wrong.
+ * Asks a member whether etcd authentication is enabled. It works without a valid password.
  *
  * @param options.isLinearizable waits until the member is up to date
  * @throws EndpointProblem
@@ -313,8 +316,8 @@ export async function readAuthEnabled(
 }
 
 /**
- * Whether all members are known to run 3.5 or later, so that etcd's `AuthStatus` RPC is safe to call. The RPC is
- * written to the Raft log, and an older member panics when it applies that entry, even if it was down during the call.
+ * Whether all members are known to run 3.5 or later, so that etcd's `AuthStatus` RPC is safe to call. The RPC goes
+ * through the Raft log, so it would crash any older member, even one that starts later.
  */
 async function allSupportAuthStatus({ facts, expectation }: CheckContext): Promise<boolean> {
   // The member lists do not include joining members, so their versions are unknown.

@@ -66,8 +66,8 @@ async function checkServerCertificate(
 }
 
 /**
- * Returns a failure if the server certificate does not work for etcd's HTTP gateway. The gateway connects to the member
- * with the server certificate, so the member must accept it as a client certificate: `grpcGatewayDial` in
+ * Returns a failure if a member rejects its own server certificate as a client certificate. That breaks etcd's HTTP
+ * gateway, which connects to the member with this certificate: `grpcGatewayDial` in
  * https://github.com/etcd-io/etcd/blob/main/server/embed/etcd.go
  */
 async function gatewayFault(
@@ -94,7 +94,7 @@ async function gatewayFault(
   );
 }
 
-/** Warns if the client certificate that we connect with expires soon. Once it expires, all members reject it. */
+/** Returns a warning if the client certificate that we connect with expires soon. */
 function checkClientCertificateExpiry({ tls, expectation }: CheckContext, now = new Date()): Finding[] {
   const [certificate] = certificatesIn(tls?.cert);
   if (certificate === undefined || !expiresSoon(certificate, now)) return [];
@@ -138,7 +138,7 @@ function checkPeerCertificate(
 }
 
 interface CertificateRules extends Requirements {
-  /** A prefix for messages that identifies the certificate, such as a peer URL and a space; may be empty. */
+  /** The prefix of each message about the certificate, such as `"https://10.0.1.10:2380 "`; may be empty. */
   readonly subject: string;
   readonly remedies?: CertificateRemedies | undefined;
 }

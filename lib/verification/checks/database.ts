@@ -26,7 +26,7 @@ const warnAt = 0.75;
 const failAbove = 0.95;
 
 /**
- * Returns the advice to raise the database quota. "8GiB is a suggested maximum size":
+ * Returns the advice to raise the database quota, up to etcd's suggested maximum of 8 GiB:
  * https://etcd.io/docs/v3.5/dev-guide/limit/#storage-size-limit
  */
 const raiseQuotaRemedy = (): string =>
@@ -58,15 +58,13 @@ export const databaseSize: Check = {
 export const latestRevision = (members: readonly { readonly status: MemberStatus }[]): bigint =>
   members.reduce((latest, { status: { revision } }) => (revision > latest ? revision : latest), 0n);
 
-/**
- * Checks the size of a database against its quota. etcd compares the allocated size with the quota, including free
- * pages: `Available` in its storage/quota.go.
- */
+/** Checks a database's file size against its quota: warns from 75%, and fails above 95%. */
 export function checkSize(dbSizeBytes: number, quotaBytes: number | undefined, remedy?: string): Finding {
   const size = humanizeBytes(dbSizeBytes);
   if (quotaBytes === undefined) return skipped(`${size}, but the member does not report its quota`);
   if (quotaBytes <= 0) return passed(`${size}, no quota`);
 
+  // Free pages count towards the quota: `Available` in etcd's storage/quota.go.
   const share = dbSizeBytes / quotaBytes;
   const reason = `${size}, ${Math.floor(share * 100)}% of the ${humanizeBytes(quotaBytes)} quota`;
   if (share > failAbove) return failed(reason, remedy);
@@ -75,8 +73,8 @@ export function checkSize(dbSizeBytes: number, quotaBytes: number | undefined, r
 }
 
 /**
- * The database figures used to choose the advice for a NOSPACE alarm. They are combined across all members: the largest
- * sizes, the smallest quota and the latest revisions.
+ * The size, quota and revisions of a database that has run out of space (NOSPACE), used to choose the recovery advice.
+ * If members differ, it holds the largest sizes, the smallest quota and the latest revisions.
  */
 export interface FullDatabase {
   readonly dbSizeBytes: number;
@@ -84,7 +82,7 @@ export interface FullDatabase {
   /** The smallest quota of any member; `undefined` if unknown. */
   readonly quotaBytes: number | undefined;
   readonly revision: bigint;
-  /** Revision of the last compaction; `undefined` if unknown, or if nothing has been compacted. */
+  /** The revision of the last compaction, from the members' metrics; `undefined` if no member reports it. */
   readonly compactRevision: bigint | undefined;
 }
 

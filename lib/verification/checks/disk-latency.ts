@@ -34,11 +34,7 @@ const MIN_OBSERVATIONS = 100;
  */
 const STALL_SECONDS = 1;
 
-/**
- * Warns if the 99th percentile of a member's WAL fsync or backend commit duration is too high. It never fails, because
- * a disk slow enough to harm the cluster makes other checks time out. The figures cover etcd's whole uptime, so a
- * recent slowdown is missed; the Prometheus alerts detect that.
- */
+/** Warns if a member's p99 latency of WAL fsyncs or backend commits, measured since etcd started, is too high. */
 export const diskLatency: Check = {
   id: "disk-latency",
   title: "disk latency",
@@ -56,6 +52,7 @@ export function checkDisks(metrics: Metrics, isNamed = false): Finding[] {
 }
 
 function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics, isNamed: boolean): Finding {
+  // The histogram covers etcd's whole uptime, so it can hide a recent slowdown. The Prometheus alerts detect that.
   const total = metrics.histogram(metric);
   if (total === undefined) return skipped(`${name} latency is not reported`);
 
@@ -72,13 +69,17 @@ function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics, isNamed: 
   const samples = `${total.count} samples since ${startOf(metrics)}, ${stalls}`;
   const reason = `${name} p99 ${p99Ms.toFixed(decimals)} ms (${samples})`;
   if (p99Ms < limitMs) return { ...passed(reason), kind: "measurement" };
+  // This is only a warning, because a disk slow enough to harm the cluster makes other checks time out.
   return warned(
     `${reason}; recommended: below ${limitMs} ms`,
     "Use a dedicated, faster disk (SSD). If the disk is fast enough, etcd needs more CPU. Restarting the member resets the measurement.",
   );
 }
 
-/** Returns when the member's process started, such as `2026-11-24 01:49 UTC`, or `the start` if that is unknown. */
+/**
+ * Formats the start time of a member's process for a message, e.g. `"2026-11-24 01:49 UTC"`. Falls back to the words
+ * `"the start"` if the metrics lack that time.
+ */
 function startOf(metrics: Metrics): string {
   const seconds = metrics.value("process_start_time_seconds");
   return seconds === undefined ? "the start" : formatTime(new Date(seconds * 1000));

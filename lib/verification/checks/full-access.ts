@@ -22,21 +22,21 @@ import {
 } from "../check";
 
 /**
- * The maximum number of etcd users for which the `full-access` check runs. It sends a request per user, and etcd logs
- * each request.
+ * The number of etcd users above which the `full-access` check gives up, because it sends one request per user, and
+ * etcd logs each request.
  */
 const MAX_USERS = 200;
 const SKIP = "--skip full-access";
 
 /**
- * The etcd users of Kubernetes, which need the root role. They are not reported as unexpected administrators as long as
- * they have no password, and so can log in only with a client certificate.
+ * The etcd users that Kubernetes connects as. They need the root role, so their full access causes no warning unless
+ * they have a password.
  */
 const KUBERNETES_USERS = ["kube-apiserver", "k3s"];
 
 /**
  * Warns about unexpected etcd users with full access, such as a back door created before authentication was enabled.
- * Also warns if a member lacks the etcd user with which it takes backups and joins the cluster.
+ * Also warns if a member lacks the root-role user that it needs to take backups.
  */
 export const fullAccess: Check = {
   id: "full-access",
@@ -65,8 +65,10 @@ export const fullAccess: Check = {
 };
 
 /**
- * Compares the etcd users that have full access (`found`) with those that should have it. Returns warnings for
- * unexpected users, and for members that lack their own etcd user.
+ * Returns warnings for etcd users that unexpectedly have full access, and for members that have no valid etcd user for
+ * taking backups.
+ *
+ * @param found the users that have full access
  */
 async function reviewUsers(
   found: readonly FullAccess[],
@@ -108,8 +110,8 @@ function unexpectedUsers(others: readonly FullAccess[], expected: readonly strin
 }
 
 /**
- * Returns the users in `names` that are not certificate-only administrators: they lack the root role, or have a
- * password. Returns an empty list if authentication is disabled, because users have no effect then.
+ * Checks that the etcd users in `names` have the `root` role and no password, and returns those that fail the check.
+ * Returns an empty list if authentication is disabled, because users have no effect then.
  */
 async function invalidRootUsers(
   member: MemberClient,

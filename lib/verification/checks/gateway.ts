@@ -21,9 +21,8 @@ const OR_SKIP = "To leave the gateway unchecked, use --skip gateway-access.";
 const RISK = "a client certificate without a common name gets the permissions of the member's user";
 
 /**
- * Checks that clients without a password cannot gain permissions through etcd's HTTP gateway. The gateway connects to
- * etcd with the member's server certificate, unless `--client-cert-file` (since 3.5) is set. Such requests can
- * therefore run as the etcd user named in that certificate.
+ * Checks that etcd's HTTP gateway rejects anonymous requests when authentication is enabled. The risk is that they run
+ * as the etcd user named in the member's server certificate.
  */
 export const gatewayAccess: Check = {
   id: "gateway-access",
@@ -52,6 +51,7 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
   if (status === undefined) return unfinished("no response over HTTP", `Check again. ${OR_SKIP}`);
   if (status === 404) return passed("the gateway is off");
   const turnOff = turnOffGatewayRemedy(expectation);
+  // The gateway connects to etcd with the server certificate, unless `--client-cert-file` (since 3.5) is set.
   if (version.startsWith("3.4.")) return warned(`with etcd 3.4, ${RISK}`, turnOff);
   if (expectation?.hasManagedPki === false) return warned(`with your own certificates, ${RISK}`, turnOff);
   const client = { ...tls, ...expectation?.gatewayClient?.() };

@@ -16,7 +16,7 @@ import { knownReleases, release } from "./releases";
 import { sameData } from "./same-data";
 import { writeRead } from "./write-read";
 
-/** Every check, in the order in which they are reported. */
+/** The checks that `verify` offers, in the order in which they are reported. */
 export const allChecks: readonly Check[] = [
   memberAnswers,
   authentication,

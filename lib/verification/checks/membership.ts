@@ -149,16 +149,14 @@ function compareMember(
   );
 }
 
-/**
- * Returns a failure if the name or client URLs of the member at an endpoint differ from the definition. Reads them from
- * the member list that this member returns itself, because its peers can have stale values after it restarts.
- */
+/** Returns a failure if a member reports a different name or different client URLs than expected. */
 function compareOwnEntry(
   { endpoint, status, memberList }: MemberFacts,
   expected: readonly ExpectedMember[],
 ): Finding[] {
   if (!status.ok || !memberList.ok) return [];
 
+  // This uses the member's own list, because its peers can have stale values after it restarts.
   const entry = memberList.value.find(({ id }) => id === status.value.memberId);
   if (entry === undefined || entry.name === "") return [];
   if (entry.name !== endpoint.label) {
@@ -175,8 +173,8 @@ function compareOwnEntry(
 const nameOf = ({ name }: ListedMember): string => (name === "" ? "an unstarted member" : name);
 
 /**
- * Deduplicates the findings from the member lists of several endpoints. If only some endpoints gave rise to a finding,
- * their names are appended: `(according to etcd-1)`.
+ * Merges the findings of several endpoints into one list without duplicates. A finding that only some endpoints report
+ * gets a suffix such as `(according to etcd-1)`.
  */
 function mergeViews(views: readonly { endpoint: Endpoint; findings: readonly Finding[] }[]): Finding[] {
   const seen = views.flatMap(({ endpoint, findings }) => findings.map((finding) => ({ endpoint, finding })));
@@ -188,7 +186,7 @@ function mergeViews(views: readonly { endpoint: Endpoint; findings: readonly Fin
 }
 
 /**
- * Checks the membership of a cluster that has no definition. Reports member lists that disagree, and members that were
+ * Checks etcd's member lists when the expected members are unknown. Reports lists that disagree, and members that were
  * removed, have never started, or are not among the checked endpoints.
  */
 function compareViews(views: readonly MemberView[], facts: readonly MemberFacts[]): Finding[] {
@@ -281,16 +279,14 @@ function listedMembers(views: readonly MemberView[]): ListedMember[] {
 const progressOf = (status: MemberView["status"]): bigint =>
   status?.raftAppliedIndex ?? status?.raftIndex ?? 0n;
 
-/**
- * Returns a failure for each member that still responds although it was removed from the cluster. A member counts as
- * removed if it is missing from its own member list, or from that of a member further ahead in the Raft log. An older
- * list could date from before the member was added.
- */
+/** Returns a failure for each member that still responds although it was removed from the cluster. */
 function removedMembers(views: readonly MemberView[]): Finding[] {
   return views.flatMap((view): Finding[] => {
     const { endpoint, status } = view;
     if (status === undefined) return [];
 
+    // Another member's list counts only if that member is further ahead in the Raft log, because an older list could
+    // date from before this member was added.
     const without = views.filter(
       (other) =>
         !other.list.some(({ id }) => id === status.memberId) &&

@@ -3,8 +3,8 @@ import { DAY_MS } from "../../common/time";
 import { passed, warned, type Check } from "../check";
 
 /**
- * The age at which an installed operating system causes a warning. New images with security fixes appear every few
- * weeks.
+ * The age in days at which a member's operating system is reported as outdated. By then it may lack security fixes,
+ * because new images appear every few weeks.
  */
 const MAX_AGE_DAYS = 90;
 

@@ -12,9 +12,9 @@ import {
 } from "../check";
 
 /**
- * The lag, in Raft entries, at which a voting member fails the check. A member that is this far behind rejects
- * requests: `maxGapBetweenApplyAndCommitIndex` in
- * https://github.com/etcd-io/etcd/blob/main/server/etcdserver/v3_server.go. A normal gap is tens of entries.
+ * The lag, in Raft entries, at which a voting member fails the replication check (a normal lag is tens of entries). It
+ * matches the gap at which etcd starts to reject requests: `maxGapBetweenApplyAndCommitIndex` in
+ * https://github.com/etcd-io/etcd/blob/main/server/etcdserver/v3_server.go
  */
 const failFromEntries = 5000n;
 /**
@@ -26,9 +26,8 @@ const minWaitMs = 1000;
 const pollIntervalMs = 100;
 
 /**
- * Checks that every member has applied the committed Raft entries. While keys are written, the indexes of the members
- * always differ slightly. Therefore a member that is behind gets one call timeout, at least 1 s, to apply what the
- * others had committed when the check began.
+ * Checks that every member applies the Raft entries that were committed when the check began. A small lag is normal
+ * during writes, so a member gets `callTimeoutMs` (at least 1 s) to catch up.
  */
 export const raftLag: Check = {
   id: "raft-lag",

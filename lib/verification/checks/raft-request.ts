@@ -3,9 +3,8 @@ import { passThroughRaft } from "../../client/member-status";
 import { checkEach, failed, passed, skipped, type Check } from "../check";
 
 /**
- * Checks that each voting member completes a request through Raft. This detects a member whose disk hangs, which still
- * answers status requests. Commands that change the cluster use this check instead of a test write, because it works
- * even while an etcd alarm blocks writes.
+ * Checks that each voting member completes a request through Raft. Unlike a status request, this detects a hung disk.
+ * Unlike a test write, it works while an etcd alarm blocks writes.
  */
 export const raftRequest: Check = {
   id: "raft-request",

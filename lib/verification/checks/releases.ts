@@ -74,7 +74,7 @@ function adviceToInstall(pinned: string, version: string, oldest: string | undef
 
 /** An etcd version, and the names of the members that run it. */
 interface Running extends ReportedVersion {
-  /** The version as the members report it. */
+  /** The etcd version string as the members report it, e.g. `3.5.21`. */
   readonly text: string;
   readonly labels: readonly string[];
 }
@@ -103,11 +103,9 @@ export const knownReleases: Check = {
   }),
 };
 
-/**
- * Returns a failure if a downgrade is still in progress. etcd ends a downgrade by itself only when all members run the
- * older version.
- */
+/** Returns a failure if an etcd downgrade is enabled, but a member does not run the target version yet. */
 function unfinishedDowngrade(members: readonly { readonly status: MemberStatus }[]): Finding | undefined {
+  // etcd ends a downgrade by itself once all members run the target version.
   const [target] = members.flatMap(({ status: { version, downgradeTarget = "" } }) => {
     const line = parseRelease(downgradeTarget) && minorVersion(downgradeTarget);
     return line === undefined || version.startsWith(`${line}.`) ? [] : line;
@@ -133,8 +131,10 @@ export function checkReleases(running: readonly Running[], isPinned: boolean): F
 }
 
 /**
- * Reports a cluster whose members run different releases. During an upgrade, members may differ by one minor version:
- * https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/
+ * Warns if the members run different etcd releases. Returns a failure instead if they are more than one minor version
+ * apart, which etcd does not support: https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/
+ *
+ * @param isPinned whether an exact release is expected, in which case the warning is left to the `release` check
  */
 function mixedReleases(running: readonly Running[], isPinned: boolean): Finding[] {
   const [oldest, newest] = [...running]
@@ -189,12 +189,13 @@ const losesWrites = (subject: string): Finding =>
   );
 
 /**
- * The releases that let users bypass their permissions, according to
- * https://github.com/etcd-io/etcd/security/advisories/GHSA-xg4h-6gfc-h4m8. They include those of CVE-2026-33343,
- * CVE-2026-33413 and CVE-2026-44283. Before 3.5.36, the alarm NOSPACE also turns off the permissions for deletes, users
- * and roles: https://github.com/etcd-io/etcd/pull/22386
+ * The etcd version ranges with known vulnerabilities that let users bypass permission checks:
+ * https://github.com/etcd-io/etcd/security/advisories/GHSA-xg4h-6gfc-h4m8, CVE-2026-33343, CVE-2026-33413 and
+ * CVE-2026-44283.
  */
 const PERMISSION_BYPASS = [
+  // During a NOSPACE alarm, releases before 3.5.36 also skip the permission checks for deletes, users and roles:
+  // https://github.com/etcd-io/etcd/pull/22386
   { from: "3.4.0", fixedIn: "3.5.36" },
   { from: "3.6.0", fixedIn: "3.6.14" },
   { from: "3.7.0", fixedIn: "3.7.1" },
@@ -239,7 +240,7 @@ export function upgradePath(version: string): string {
   return `Upgrade to ${[...releasesBetween(version, release), release].join(", then to ")}. ${UPGRADE_RULES}`;
 }
 
-/** Returns a sentence that names the intermediate releases of an upgrade; empty if the upgrade can be direct. */
+/** Returns advice on which etcd releases to install on the way from `from` to `to`. Empty if none are needed. */
 function firstUpgrade(from: string, to: string): string {
   const between = releasesBetween(from, to);
   if (between.length === 0) return "";

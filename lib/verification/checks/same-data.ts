@@ -127,8 +127,8 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
  * Returns advice for repairing a cluster whose members have different data.
  *
  * @param hasMajority whether most members have the same data; `undefined` if that is unknown
- * @param toRoll the name of a member whose data differs. Pass it if the database is too large for `up` to compare the
- * data routinely: the advice is then to run `roll` on that member instead of `up`.
+ * @param toRoll the member to repair with the `roll` command. Set only if the database is too large for the `up`
+ * command to find the corrupt member itself.
  */
 export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string {
   // Without a definition, `up` and `restore` would change a different cluster.

@@ -10,8 +10,8 @@ export type VerificationJson = ReturnType<typeof reportJson>;
 export const jsonSchemaVersion = 2;
 
 /**
- * A report as JSON. IDs are hexadecimal strings, as in etcdctl's table. 64-bit numbers are
- * decimal strings, as in etcd's HTTP gateway, because JSON numbers lose digits above 2^53. Unknown values are `null`.
+ * Formats a verification report as JSON, with `null` for unknown values. Member and cluster IDs are hexadecimal
+ * strings, as in etcdctl's table. Revisions and Raft counters are decimal strings.
  */
 export function renderJson(report: VerificationReport): string {
   return stringify(reportJson(report));
@@ -65,6 +65,7 @@ function statusJson(status: MemberStatus) {
     ...status,
     leaderId: status.leaderId ?? null,
     dbSizeInUseBytes: status.dbSizeInUseBytes ?? null,
+    // 64-bit numbers are strings, as in etcd's HTTP gateway, because JSON numbers lose digits above 2^53.
     raftTerm: String(status.raftTerm),
     raftIndex: String(status.raftIndex),
     raftAppliedIndex: status.raftAppliedIndex?.toString() ?? null,

@@ -5,7 +5,7 @@ import type { VerificationReport } from "../report";
 import { worstOutcome } from "./summary";
 
 interface Metric {
-  /** The metric's name without the prefix `cdktf_etcd_verify_`, in base units, such as `duration_seconds`. */
+  /** The metric's name without the prefix `cdktf_etcd_verify_`, such as `duration_seconds`. */
   readonly name: string;
   readonly help: string;
   readonly samples: readonly Sample[];
@@ -16,19 +16,18 @@ interface Sample {
   readonly value: number;
 }
 
-/** The labels of a sample. Those without a value are omitted, which means the same to Prometheus as an empty value. */
+/** The labels of a Prometheus sample. Empty labels are not printed, because Prometheus treats them as absent. */
 type Labels = Readonly<Record<string, string | undefined>>;
 
 /**
- * The metric value of each outcome. The values match the exit codes of monitoring plugins,
- * https://www.monitoring-plugins.org/doc/guidelines.html: OK, WARNING, CRITICAL, UNKNOWN.
+ * Maps a check's outcome to its value in Prometheus. The numbers are the Nagios plugin exit codes for OK, WARNING,
+ * CRITICAL and UNKNOWN: https://www.monitoring-plugins.org/doc/guidelines.html
  */
 const outcomeCodes: Readonly<Record<Outcome, number>> = { passed: 0, warned: 1, failed: 2, skipped: 3 };
 
 /**
- * Renders a verification report as Prometheus metrics for node_exporter's textfile collector. The collector rejects
- * timestamps on samples, so the time of the verification is a metric of its own. Callers should write the text to a
- * temporary file and rename it, so that the collector never reads a partial file.
+ * Renders a verification report as Prometheus metrics for node_exporter's textfile collector. Callers should write the
+ * text to a temporary file and rename it, so that the collector never reads a partial file.
  *
  * @see https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format
  * @see https://github.com/prometheus/node_exporter#textfile-collector
@@ -69,6 +68,7 @@ function metricsOf(report: VerificationReport): Metric[] {
       samples: single(report.verdict === "healthy" ? 1 : 0),
     },
     {
+      // The time is a metric of its own, because the textfile collector rejects timestamps on samples.
       name: "last_run_timestamp_seconds",
       help: "Start of the verification.",
       samples: single(report.startedAt.getTime() / 1000),

@@ -13,14 +13,14 @@ export function verdictOf({ verdict, clusterName, location = "" }: VerificationR
   }[verdict];
 }
 
-/** Returns the checks that have one of the given `outcomes`, sorted by the position of their outcome in that list. */
+/** Returns the checks that have one of the given `outcomes`, in the order of `outcomes`. */
 export function checksWith(checks: readonly CheckReport[], ...outcomes: readonly Outcome[]): CheckReport[] {
   return outcomes.flatMap((selected) => checks.filter(({ outcome }) => outcome === selected));
 }
 
 /**
- * Summarizes the outcomes: `1 check failed, 2 warnings, 24 checks passed in 2.0 s`. Also names the skipped checks if
- * none failed.
+ * Returns a report's summary line: `1 check failed, 2 warnings, 24 checks passed in 2.0 s`. If no check failed, the
+ * line also lists the checks that apply to this cluster but were skipped.
  */
 export function countsOf({ checks, tookMs }: VerificationReport): string {
   const count = (outcome: Outcome): number => checksWith(checks, outcome).length;
@@ -43,13 +43,13 @@ export function countsOf({ checks, tookMs }: VerificationReport): string {
 
 const worstFirst = ["failed", "warned", "passed"] as const;
 
-/** The worst outcome; `skipped` only if all were skipped. */
+/** Returns the worst of several check outcomes: `failed`, else `warned`, else `passed`, else `skipped`. */
 export function worstOutcome(outcomes: Iterable<Outcome>): Outcome {
   const given = new Set(outcomes);
   return worstFirst.find((outcome) => given.has(outcome)) ?? "skipped";
 }
 
-/** A check's message and advice, with the members that they apply to, so that identical results are printed once. */
+/** A check result that one or more members have in common, merged so that it is printed only once. */
 export interface ResultGroup {
   /**
    * The affected members: `etcd-1 (http://…)` or `etcd-1, etcd-2 and etcd-3`; `undefined` for the cluster as a whole.
@@ -59,7 +59,7 @@ export interface ResultGroup {
   readonly remedy: string | undefined;
 }
 
-/** Merges the results of members that have the same reason and remedy. */
+/** Merges check results with the same reason and remedy into one entry that names the affected members. */
 export function groupResults(results: readonly CheckResult[]): ResultGroup[] {
   const groups = groupBy(results, ({ reason, remedy }) => JSON.stringify([reason, remedy]));
   return [...groups.values()].map((same) => {
@@ -69,8 +69,8 @@ export function groupResults(results: readonly CheckResult[]): ResultGroup[] {
 }
 
 /**
- * Groups the skipped results of all checks by member and reason, each group with the IDs of its checks. An unresponsive
- * member is thus reported once instead of once per check.
+ * Lists which checks were skipped for which members, and why. Checks with the same members and reason share one entry,
+ * so that an unresponsive member is reported once instead of once per check.
  */
 export function groupSkipped(
   checks: readonly { readonly id: string; readonly results: readonly CheckResult[] }[],

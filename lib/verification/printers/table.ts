@@ -45,9 +45,8 @@ export function renderTable(
 }
 
 /**
- * Returns the entries that a check adds to the verbose report's list of passed checks. Most checks add one entry if
- * they passed, and none otherwise. A check that measures values, such as disk latency, adds one entry for each
- * measurement that passed, whatever its overall outcome.
+ * Returns the rows that a check adds to the "passed" section of a verbose report: one if it passed, otherwise none. A
+ * check with measurements, such as disk latency, instead gets one row for each member that passed.
  */
 function passedParts(check: CheckReport): CheckReport[] {
   const measurements = check.results.filter(({ kind }) => kind === "measurement");
@@ -142,8 +141,8 @@ class ReportLines {
 }
 
 /**
- * Returns the text to print after the title of a passed or skipped check: the message that all its results share. If
- * the messages differ, returns them joined for a skipped check, and `undefined` for a passed check.
+ * Returns the message to print after the title of a passed or skipped check. Returns `undefined` for a passed check
+ * whose message differs between members.
  */
 function shownReason({ outcome, results }: CheckReport): string | undefined {
   const groups = groupResults(results.filter((result) => result.outcome === outcome));

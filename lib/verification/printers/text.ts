@@ -1,4 +1,4 @@
-/** A part of a line, and the color of its words. */
+/** A piece of text in a line of terminal output, with an optional function that colors it. */
 export interface Span {
   readonly text: string;
   readonly paint?: ((text: string) => string) | undefined;
@@ -21,7 +21,7 @@ interface WrapOptions {
  */
 const WORD = /(?:`[^`]*`| +(?=::)|[^ ])+/g;
 
-/** Wraps lines between words. Commands, URLs and paths are not split, so that they can be copied. */
+/** Wraps text into lines at spaces. Commands in backticks are not split, so that they can be copied. */
 export function wrap(
   spans: readonly Span[],
   { columns, first, width: firstWidth = first.length, hanging }: WrapOptions,

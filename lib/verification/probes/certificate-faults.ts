@@ -38,8 +38,8 @@ const ofServer: Readonly<Record<Fault["kind"], Omit<CertificateFault, "message">
 };
 
 /**
- * Why clients reject the certificate of a server, the most important reason first. Each message is meant to follow the
- * name of the certificate: `expired on …`.
+ * Returns the reasons why clients would reject a server's certificate, the most important first. Each has a message,
+ * such as `expired on …`, and a remedy.
  */
 export function serverCertificateFaults(
   { chain, chainError }: Pick<TlsHandshake, "chain" | "chainError">,

@@ -18,14 +18,14 @@ import { httpGet } from "./member-http";
 import { probeEndpoint, type EndpointProbe, type ProbeOptions } from "./ports";
 
 interface AskStatusOptions extends ProbeOptions {
-  /** Returns the member's peer URLs as far as they are known, to inspect its peer certificate if it hangs. */
+  /** Returns the member's known peer URLs. They are used to inspect its peer certificate if the request times out. */
   readonly peerUrls: () => readonly string[];
   readonly remedies: CertificateRemedies | undefined;
 }
 
 /**
- * Requests a member's status. On failure, returns the cause, diagnosed with TLS and plain-text test connections where
- * needed. These tests start once half of the timeout has passed, so that diagnosing a timeout takes no extra time.
+ * Requests a member's status, and returns it or the cause of the failure. If the error does not show the cause, opens
+ * TLS and plain-text test connections to find it.
  */
 export async function askStatus(
   member: MemberClient,
@@ -37,6 +37,7 @@ export async function askStatus(
   const half = callTimeoutMs / 2;
   let probing: Promise<EndpointProbe> | undefined;
   const probeFor = (ms: number) => probeEndpoint(endpoint, peerUrls(), { ...options, callTimeoutMs: ms });
+  // The test connections start halfway through the timeout, so that diagnosing a timeout takes no extra time.
   const timer = setTimeout(() => void (probing = probeFor(half)), half);
 
   const answer = await settle(getStatus(member));
@@ -51,14 +52,15 @@ export async function askStatus(
 }
 
 /**
- * Detects an endpoint that mistakenly points to etcd's metrics port (`--listen-metrics-urls`), and returns an error
- * that says so; otherwise `undefined`. Tests /metrics rather than /health, which fails on an unhealthy member.
+ * Returns an error if the endpoint turns out to be etcd's metrics port (`--listen-metrics-urls`) instead of its client
+ * port; otherwise `undefined`.
  */
 async function metricsPortProblem(evidence: Evidence): Promise<EndpointProblem | undefined> {
   const { problem, endpoint, tls, callTimeoutMs } = evidence;
   if (problem.kind !== "not-etcd") return undefined;
 
   const inTheClear = { ...endpoint, url: endpoint.url.replace(/^https:/, "http:") };
+  // This requests /metrics rather than /health, which fails on an unhealthy member.
   const getMetrics = (from: Endpoint) => httpGet(from, "/metrics", { tls, callTimeoutMs: callTimeoutMs / 2 });
   const answers = await Promise.allSettled([getMetrics(endpoint), getMetrics(inTheClear)]);
   const bodies = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
@@ -160,7 +162,10 @@ function diagnoseNoCertificate(evidence: Evidence): EndpointProblem {
   return privateNetwork ? notEtcd(problem) : closedConnection(problem, probe);
 }
 
-/** Whether nothing identifies the server as etcd: its CA is unknown, and it did not respond like etcd over TLS. */
+/**
+ * Whether the server is probably not etcd: its certificate has an unknown CA, and `GET /version` over TLS returned no
+ * etcd version.
+ */
 const isUnknownServer = (probe: EndpointProbe, fault: ProblemKind | undefined): boolean =>
   probe.overTls !== "etcd" && fault === "server-certificate-unknown-ca";
 
@@ -197,11 +202,12 @@ const CHECK_SILENT_MEMBER =
   "If other members are down, start them: it may be waiting for a quorum. Otherwise, check its disk, its log and the endpoint, and restart it if it is frozen.";
 
 /**
- * Returns the error for a member that accepts connections but does not respond. If its peer certificate is outside its
- * validity period or from the wrong CA, the error says so, because that cuts the member off from its peers.
+ * Returns the error for a member that accepts connections but does not respond. If the member's peer certificate is the
+ * likely cause (expired, not yet valid or from the wrong CA), the error says so.
  */
 function diagnoseSilence({ problem, probe, tls, remedies, callTimeoutMs }: Evidence): EndpointProblem {
   const silent = `connects, but no response within ${callTimeoutMs / 1000} s`;
+  // An invalid peer certificate cuts the member off from its peers.
   const chain = probe.peerChain;
   // Peers may have a different CA from clients.
   const trust = tls?.peerCa && trustOf({ ca: tls.peerCa });

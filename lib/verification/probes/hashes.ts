@@ -8,9 +8,9 @@ import { largestGroup } from "../group-by";
 
 export interface HashOptions {
   /**
-   * Whether to compare the members' data hashes even if a database exceeds 64 MiB, where hashing can pause client
-   * requests. During a CORRUPT alarm, they are compared regardless of size.
-   * @default - true only if the option `checks` explicitly lists `same-data`
+   * Whether to compare the members' data hashes even if a database exceeds 64 MiB. That limit exists because hashing
+   * can pause client requests, and does not apply during a CORRUPT alarm.
+   * @default - false, unless the option `checks` explicitly lists `same-data`
    */
   readonly evenIfLarge?: boolean | undefined;
   /** Called with progress messages while the members hash a large database. @default - nothing is reported */
@@ -22,9 +22,9 @@ export interface HashedMember {
   readonly name?: string | undefined;
   readonly client: MemberClient;
   readonly status: MemberStatus;
-  /** The hash of the member's data; `undefined` if the data could not be compared. */
+  /** The hash of the member's data; `undefined` if it was not obtained, or is not comparable with the other hashes. */
   readonly hash?: number | undefined;
-  /** Why the request for the hash failed. */
+  /** Why the request for the hash of the member's data (etcd's HashKV RPC) failed. */
   readonly problem?: EndpointProblem | undefined;
 }
 
@@ -34,8 +34,8 @@ interface RoundOptions extends HashOptions {
   /** The timeout of one hash request. Large databases get extra time in proportion to their size. */
   readonly callTimeoutMs: number;
   /**
-   * The members' results from the previous attempt to hash their data. If no revision has changed since, the cluster is
-   * treated as idle, and its latest revision is hashed.
+   * The members' statuses from the previous attempt to compare their data hashes. The revisions in them show whether
+   * anything was written since.
    * @default - none
    */
   readonly previous?: Members;
@@ -52,8 +52,8 @@ export const isLarge = (members: Members): boolean =>
   members.some(({ status }) => (status.dbSizeInUseBytes ?? status.dbSizeBytes) > MAX_HASHED_BYTES);
 
 /**
- * Whether a member's database is so large that hashing it would noticeably pause writes. Always false during a CORRUPT
- * alarm, when etcd rejects writes anyway.
+ * Whether hashing would noticeably pause writes, because a member has more than 64 MiB of data. False during a CORRUPT
+ * alarm, because etcd then rejects writes anyway.
  */
 export const isCostlyToHash = (members: Members): boolean =>
   isLarge(members) && !members.some(({ status }) => status.alarms.some(({ type }) => type === "CORRUPT"));
@@ -63,8 +63,8 @@ export const lowestRevision = (members: Members): bigint =>
   members.map(({ status }) => status.revision).reduce((lowest, value) => (value < lowest ? value : lowest));
 
 /**
- * Requests each member's data hash at `revision`, and returns the members with their `hash` or error added. A hash is
- * left out if it is not comparable with the rest, for example because that member compacted at a different revision.
+ * Requests each member's data hash at `revision`, and returns the members with their `hash` or `problem` set. A member
+ * gets neither if its hash is not comparable, for example because it compacted at a different revision.
  */
 export async function hashRound(members: Members, revision: bigint, options: RoundOptions): Promise<Members> {
   const { previous = [] } = options;
@@ -121,11 +121,12 @@ async function hashEach(members: Members, revision: bigint, options: RoundOption
 }
 
 /**
- * Loads a member's database into the OS page cache, so that a following HashKV request does not wait for the disk while
- * it blocks writes. Does so by calling etcd's Hash RPC, which reads the same pages in a separate transaction (`Hash` in
- * server/storage/backend/backend.go). That RPC is meant for tests, so its result and errors are ignored.
+ * Makes a member read its database into the OS page cache. This shortens the HashKV request that follows, which blocks
+ * writes while it runs.
  */
 async function fillPageCache(client: MemberClient, call: CallOptions): Promise<void> {
+  // etcd's Hash RPC reads the same pages as HashKV, but in a separate transaction: `Hash` in
+  // server/storage/backend/backend.go. That RPC is meant for tests, so its result and errors are ignored.
   await settle(
     client.call(({ maintenance }, options) => maintenance.hash(options), { ...call, needsQuorum: false }),
   );

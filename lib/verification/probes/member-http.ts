@@ -13,10 +13,7 @@ import {
   type TlsOptions,
 } from "../../client";
 
-/**
- * The size limit for an HTTP response. It is far above any valid response: the metrics of a large member are about 200
- * kB.
- */
+/** The size limit for a member's HTTP response. It is generous: the metrics of a large member are about 200 kB. */
 const MAX_ANSWER_BYTES = 16 * 2 ** 20;
 
 export interface HttpOptions {
@@ -43,10 +40,10 @@ export async function httpGet(endpoint: Endpoint, path: string, options: HttpOpt
 }
 
 /**
- * The HTTP status with which etcd's HTTP gateway responds: 404 if it is off, 503 if it cannot connect to its own
- * member.
+ * Sends a test request to a member's HTTP (gRPC) gateway, and returns the HTTP status code. 404 means that the gateway
+ * is disabled, and 503 that it cannot connect to the member's gRPC server.
  *
- * @returns undefined without a response in time
+ * @returns undefined if the request fails or times out
  */
 export async function gatewayStatus(endpoint: Endpoint, options: HttpOptions): Promise<number | undefined> {
   const answer = await ask(endpoint, "/v3/maintenance/status", options, "{}").catch(() => undefined);
@@ -54,15 +51,15 @@ export async function gatewayStatus(endpoint: Endpoint, options: HttpOptions): P
 }
 
 /**
- * Tests whether etcd's HTTP gateway runs an anonymous request as the etcd user named in the member's own certificate,
- * which is a privilege escalation. Authentication must be enabled. The test omits the `Accept` header, because only
- * such requests are affected: `AuthInfoFromTLS` in
- * https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/store.go
+ * Tests for a privilege escalation: whether etcd's HTTP gateway runs anonymous requests as the user named in the
+ * member's certificate. The test works only if authentication is enabled.
  *
  * @param options must contain a client certificate without a common name
  * @returns undefined if the test is inconclusive
  */
 export async function gatewayHasUser(endpoint: Endpoint, options: HttpOptions): Promise<boolean | undefined> {
+  // The request has no `Accept` header, because only such requests are affected: `AuthInfoFromTLS` in
+  // https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/store.go
   const answer = await ask(endpoint, "/v3/auth/user/list", options, "{}").catch(() => undefined);
   const text = answer?.body.toString() ?? "";
   if (answer?.response.statusCode === 200 || /user name not found|permission denied/.test(text)) return true;
@@ -161,7 +158,7 @@ function protocolProblem(error: unknown): EndpointProblem | undefined {
 
 const noHttp = (detail: string): EndpointProblem => notServed("the port does not speak HTTP/1.1", detail);
 
-/** Returns the error with its code in front of the message. Some of Node's errors have the cause only in their code. */
+/** Prefixes an error's message with its code, such as `ECONNRESET`, because some Node messages omit the cause. */
 function withCode(error: unknown): unknown {
   const { code } = error as NodeJS.ErrnoException;
   if (error instanceof EndpointProblem || !(error instanceof Error) || code === undefined) return error;

@@ -9,9 +9,8 @@ interface Sample {
 }
 
 /**
- * The metrics of a member: https://etcd.io/docs/v3.5/metrics/
- *
- * Only requested metrics are parsed, because the text is about 150 kB.
+ * A member's Prometheus metrics (https://etcd.io/docs/v3.5/metrics/). Each metric is parsed on demand, because the
+ * whole /metrics response is about 150 kB.
  */
 export class Metrics {
   private readonly text: string;
@@ -47,7 +46,7 @@ export class Metrics {
   }
 }
 
-/** Parses a line such as `name{label="value"} 1.5`. Values that are not numbers are ignored. */
+/** Parses a metrics line such as `name{label="value"} 1.5`. Returns one sample, or none if the line has no number. */
 function parseSample(line: string): Sample[] {
   const [, name, labels = "", text = ""] = /^(\w+)(?:\{(.*)\})? (\S+)/.exec(line) ?? [];
   const value = numberOf(text);
@@ -86,19 +85,18 @@ export class Histogram {
     return this.buckets.at(-1)?.count ?? 0;
   }
 
-  /** Counts the observations that are certainly above `value`. The bucket that contains `value` is not counted. */
+  /** Counts the observations in the buckets that lie entirely above `value`. */
   countAbove(value: number): number {
     const bucket = this.buckets.find(({ upperBound }) => upperBound >= value);
     return this.count - (bucket?.count ?? this.count);
   }
 
   /**
-   * An estimate of the quantile `q`, like Prometheus' `histogram_quantile`: linear within a bucket, and the last finite
-   * bound for larger values. https://github.com/prometheus/prometheus/blob/v2.55.0/promql/quantile.go
-   * (`bucketQuantile`)
+   * Estimates the quantile `q` by linear interpolation within a bucket, like Prometheus' `histogram_quantile`. See
+   * `bucketQuantile` in https://github.com/prometheus/prometheus/blob/v2.55.0/promql/quantile.go
    *
    * @param q between 0 and 1
-   * @returns `undefined` without an observation
+   * @returns `undefined` if the histogram is empty
    */
   quantile(q: number): number | undefined {
     if (this.count === 0) return undefined;
@@ -106,6 +104,7 @@ export class Histogram {
     let below: Bucket = { upperBound: 0, count: 0 };
     for (const bucket of this.buckets) {
       if (bucket.count >= rank && bucket.count > below.count) {
+        // A quantile in the `+Inf` bucket is reported as the last finite bound.
         if (bucket.upperBound === Infinity) break;
         const share = (rank - below.count) / (bucket.count - below.count);
         return below.upperBound + (bucket.upperBound - below.upperBound) * share;

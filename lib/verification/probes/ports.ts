@@ -17,18 +17,21 @@ export interface ProbeOptions extends HttpOptions {
 }
 
 /**
- * The TCP connect timeout for a peer port in a private network. It is short, because a security group usually blocks
- * that port, and the whole timeout then elapses. It still allows about three intercontinental round trips.
+ * The TCP connect timeout for a peer port in a private network. It is kept short (about three intercontinental round
+ * trips), because a security group usually blocks that port, and waiting longer would only waste time.
  */
 const PEER_CONNECT_TIMEOUT_MS = 1000;
 
-/** How an endpoint whose status request failed responds to TLS handshakes and version requests. */
+/** The results of the test connections (TLS handshakes and `GET /version`) that diagnose a failed status request. */
 export interface EndpointProbe {
   /** The result of a TLS handshake with our client certificate, including whether a TCP connection was made. */
   readonly tls: TlsHandshake;
   readonly inTheClear: VersionReply;
   readonly overTls: VersionReply;
-  /** The certificate chain that the member's peer port sent; empty if that port has no TLS or is unreachable. */
+  /**
+   * The certificate chain that the member's peer port sent. Empty if none was received, e.g. because that port is
+   * unknown, is unreachable or has no TLS.
+   */
   readonly peerChain: TlsHandshake["chain"];
 }
 
@@ -62,8 +65,8 @@ function probePeerTls(address: Address, options: ProbeOptions): Promise<TlsHands
 }
 
 /**
- * Returns why this machine cannot reach a peer URL, judging by the addresses alone: for example, it is a remote
- * member's loopback address. Returns `undefined` if the URL may be reachable.
+ * Returns why a peer URL cannot be tested from this machine, for example because it is a remote member's loopback
+ * address; otherwise `undefined`. Opens no connection.
  */
 function whyUnreachable({ address, serverName }: Endpoint, peerUrl: string): string | undefined {
   if (address.host !== serverName) return "the peer port is not reachable through the tunnel";
@@ -82,21 +85,21 @@ function whyUnreachable({ address, serverName }: Endpoint, peerUrl: string): str
 /** The result of a test connection to one of a member's peer URLs, made without a peer certificate. */
 export interface PeerPort {
   readonly url: string;
-  /** The peer URL's host, for which its certificate must be valid; empty if no connection was attempted. */
+  /** Host in the peer URL, which the member's peer certificate must match. Empty if no connection was attempted. */
   readonly host: string;
-  /** Why the port is not reachable from this machine. */
+  /** Why the member's peer port is not reachable from this machine; `undefined` if it is reachable. */
   readonly unreachableReason: string | undefined;
   /** The result of a TLS handshake with the peer port, made without a client certificate. */
   readonly tls: TlsHandshake;
 }
 
-/** How a peer port responds to wrong certificates and to plain text, which it should reject. */
+/** Results of probing a peer port with connections that it should reject: wrong certificates, and plain HTTP. */
 interface PeerAnswers {
   /** Whether the peer port accepted or refused a self-signed certificate. */
   readonly toForeign: TlsHandshake["answer"];
   /**
-   * Whether the peer port accepted or refused our client certificate. Not tested (`undefined`) if peers and clients may
-   * share a CA.
+   * Whether the peer port accepted or refused our client certificate. `undefined` if this was not tested, for example
+   * because peers and clients share a CA.
    */
   readonly toClient: TlsHandshake["answer"] | undefined;
   readonly inTheClear: VersionReply;
@@ -136,9 +139,9 @@ export async function probePeerPort(
 }
 
 /**
- * Tests whether a TLS peer port refuses non-peers, and returns the result of each attempt. Connects with a self-signed
- * certificate, in plain text, and with our client certificate unless the peer CA may have signed it. etcd logs each
- * attempt. Never throws.
+ * Makes connections that a TLS peer port should refuse, and returns its response to each. Tries plain text, a
+ * self-signed certificate and, if clients are known to have a separate CA, our client certificate. The attempts appear
+ * in etcd's log. Never throws.
  */
 export async function tryAsPeer({ url, host }: PeerPort, options: ProbeOptions): Promise<PeerAnswers> {
   const { tlsContexts, callTimeoutMs } = options;
@@ -153,10 +156,7 @@ export async function tryAsPeer({ url, host }: PeerPort, options: ProbeOptions):
   return { toForeign, toClient, inTheClear };
 }
 
-/**
- * Whether peer ports should reject our client certificate, because the peer CA did not sign it. False if the peer CA is
- * unknown, because clients and peers might then share a CA.
- */
+/** Whether peer ports should reject our client certificate: true if the peer CA is known and did not sign it. */
 function isForClientsOnly({ cert, peerCa }: TlsOptions = {}): boolean {
   return (
     cert !== undefined && peerCa !== undefined && !isSignedByAny(certificatesIn(cert), certificatesIn(peerCa))

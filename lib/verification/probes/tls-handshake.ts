@@ -14,16 +14,19 @@ import { watchForRejection } from "../../common/version-probe";
 export interface TlsHandshake {
   /** Whether a TCP connection was established. This can be true even if the server process is frozen. */
   readonly connected: boolean;
-  /** The server's certificate, followed by the known issuers; empty if it sent none. */
+  /** The server's certificate, followed by the available CA certificates of its chain; empty if it sent none. */
   readonly chain: readonly X509Certificate[];
   /** OpenSSL's error code for an invalid server certificate chain; `undefined` if it is valid or was not checked. */
   readonly chainError: string | undefined;
   /**
-   * Whether the server accepted the connection with the client certificate that we sent, if any. `refused`: it sent an
-   * alert or closed the connection. `undecided`: no result in time.
+   * Whether the server accepted us as a TLS client. `refused`: it rejected our client certificate, or requires one.
+   * `undecided`: the connection timed out or failed for another reason.
    */
   readonly answer: "accepted" | "refused" | "undecided";
-  /** Node's code of the error that ended the connection; `undefined` if none did. */
+  /**
+   * Why the connection ended: Node's error code, `unknown` for an error without a code, or `ECONNRESET` if the server
+   * closed it. `undefined` if we closed it.
+   */
   readonly error: string | undefined;
 }
 
@@ -36,9 +39,7 @@ export const NO_HANDSHAKE: TlsHandshake = {
 };
 
 /**
- * Performs a diagnostic TLS handshake, and returns the server's certificates and whether the server accepted us. A TLS
- * 1.3 server checks the client certificate only after the client has finished its handshake, so this waits for the
- * server's next message (a session ticket, HTTP/2 settings or an alert).
+ * Performs a diagnostic TLS handshake. Returns the server's certificates, and whether it accepted us as a client.
  *
  * @param connectTimeoutMs the part of `timeoutMs` for the TCP connection. @default - all of it
  */
@@ -87,6 +88,8 @@ export function probeTls(
       add({ chain: chainOf(socket), chainError });
       if (socket.getProtocol() === "TLSv1.2") accepted();
     });
+    // A TLS 1.3 server checks the client certificate only after the client has finished its handshake, so the result
+    // comes with the server's next message: a session ticket, HTTP/2 settings or an alert.
     socket.on("session", () => socket.getProtocol() === "TLSv1.3" && accepted());
     socket.on("data", accepted);
 
@@ -103,14 +106,12 @@ export function probeTls(
   });
 }
 
-/**
- * Returns the server's certificate, followed by its known issuers. Avoids `getPeerX509Certificate`, which only works
- * once (Node 20).
- */
+/** Returns the server's certificate, followed by the CA certificates of its chain as far as they are available. */
 function chainOf(socket: TLSSocket): X509Certificate[] {
   const chain: X509Certificate[] = [];
   const seen = new Set<string>();
-  // Empty if there is none, unlike in Node's types.
+  // `getPeerX509Certificate` is not used, because it only works once (Node 20).
+  // The object is empty if there is no certificate, unlike in Node's types.
   let next: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(true);
   while (next?.raw !== undefined && next.fingerprint256 !== undefined && !seen.has(next.fingerprint256)) {
     seen.add(next.fingerprint256);
@@ -142,7 +143,7 @@ export class TlsContexts {
     return secureContextOf(this.options);
   }
 
-  /** Returns a context without a client certificate. */
+  /** Returns a TLS context for connecting without a client certificate. */
   bare(): SecureContext {
     const { ca, cert } = this.options ?? {};
     return cert === undefined ? this.own() : (this.created.bare ??= secureContextOf({ ca }));

@@ -4,7 +4,7 @@ import { joinOr, oneLine } from "../../../common/messages";
 import type { ApplicationConfiguration } from "../../../operations/auth/application-access";
 
 type Configuration = ApplicationConfiguration & { readonly password?: string | undefined };
-/** Paths of the CA, the certificate and the key on the application's machines. */
+/** Paths of the CA certificate, client certificate and key on the machine of an etcd client, e.g. kube-apiserver. */
 type Paths = readonly [string, string, string];
 
 export const applicationFormats = { kubeadm, "kube-apiserver": kubeApiserver, k3s, patroni };
@@ -26,8 +26,9 @@ const pathsIn = (folder: string): Paths => [
 ];
 
 /**
- * Returns `#` comment lines that tell the user which TLS files to copy to an application's machines. The result also
- * has the destination paths as `ca`, `cert` and `key`, each undefined if there is no such file to copy.
+ * Builds the comment lines of a generated configuration file that tell the user which TLS files to copy where.
+ *
+ * @returns the lines as `comments`, and the destination path of each file to copy as `ca`, `cert` and `key`
  */
 function copyInstructions({ tls }: Configuration, paths: Paths, machines: string) {
   const sources = [tls?.caFile, tls?.certFile, tls?.keyFile];
@@ -39,7 +40,7 @@ function copyInstructions({ tls }: Configuration, paths: Paths, machines: string
   return { ca, cert, key, comments: lines.length === 0 ? [] : [title, ...lines] };
 }
 
-/** Formats a value as YAML 1.1, the version that kubeadm, k3s and Patroni read. It needs more quotes than YAML 1.2. */
+/** Formats a value as YAML 1.1, which kubeadm, k3s and Patroni read, so that strings such as `no` are quoted. */
 const yaml = (value: object): string => stringify(value, { version: "1.1", lineWidth: 0 }).trimEnd();
 
 function kubeadm(configuration: Configuration): string {

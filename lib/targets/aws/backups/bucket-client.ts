@@ -17,7 +17,7 @@ const MAX_UPLOAD_BYTES = 5 * 2 ** 30;
 /** Number of retries of an S3 upload or download. Three attempts in all match the AWS SDK's default. */
 const TRANSFER_RETRIES = 2;
 const RETRY_DELAY_MS = 1000;
-/** Codes of the network errors that the SDK retries: service-error-classification in @smithy/core. */
+/** Matches the network error codes that the AWS SDK retries. Source: service-error-classification in @smithy/core. */
 const NETWORK_CODE = /^E(CONNRESET|CONNREFUSED|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|NOTFOUND|AI_AGAIN)$/;
 
 export const CHECK_NETWORK = "check your network, and whether S3 has an outage";
@@ -89,7 +89,7 @@ export class BucketClient {
   /**
    * Reads the user-defined metadata of an object.
    *
-   * @returns undefined for status 404, and for 400, which S3 sends if the uploader has used its own encryption key
+   * @returns undefined if the object does not exist (404), or is encrypted with a customer-provided key (400)
    * @see https://docs.aws.amazon.com/AmazonS3/latest/API/API_HeadObject.html
    */
   metadata(object: ObjectVersion): Promise<Record<string, string> | undefined> {
@@ -180,9 +180,8 @@ export class BucketClient {
   }
 
   /**
-   * Returns the request parameters for writing an object: bucket, key, and the bucket's default encryption if it can be
-   * read. Encryption is explicit because policies can deny uploads that do not request it. The KMS key is included
-   * because S3 would otherwise use aws/s3.
+   * Returns the S3 request parameters for writing an object: bucket, key, and the bucket's default encryption settings,
+   * if readable.
    *
    * @see https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingKMSEncryption.html#require-sse-kms
    */
@@ -193,14 +192,15 @@ export class BucketClient {
     const rule = found?.ServerSideEncryptionConfiguration?.Rules?.[0]?.ApplyServerSideEncryptionByDefault;
     return {
       ...this.input({ key }),
+      // Policies can deny uploads that do not request encryption.
       ServerSideEncryption: rule?.SSEAlgorithm,
+      // Without the KMS key, S3 would use aws/s3.
       SSEKMSKeyId: rule?.KMSMasterKeyID,
     };
   }
 
   /**
-   * Runs an upload or download, and restarts it after a transient failure. The AWS SDK retries neither the upload of a
-   * stream nor an interrupted download.
+   * Runs an S3 upload or download, and retries it after a transient failure, which the AWS SDK does not do for streams.
    */
   private transfer<T>(verb: string, key: string, request: () => Promise<T>): Promise<T> {
     const { ConstantBackoff, handleWhen, retry } = lazyRequire("cockatiel") as typeof Cockatiel;

@@ -101,16 +101,16 @@ export class BucketStore implements BackupStore {
   }
 
   /**
-   * Warns about backups in S3 whose metadata could not be read. Expired AWS credentials look the same (status 400), and
-   * must not make `restore` choose an older backup, so this first checks that S3 still serves the other backups.
+   * Warns that backups in S3 with unreadable metadata are being ignored, if there are any.
    *
-   * @throws {ExternalError} if none of the other backups can be read either
+   * @throws {ExternalError} if no other backup can be read either, which suggests expired AWS credentials
    */
   private async reportUnreadable(uploads: readonly NamedUpload[]): Promise<void> {
     const unreadable = uploads.filter(({ name }) => name === undefined);
     if (unreadable[0] === undefined) return;
     const url = this.bucket.url(idOf(unreadable[0]));
 
+    // Expired AWS credentials look the same (status 400), and must not make `restore` choose an older backup.
     const others = uploads.filter(({ name }) => name !== undefined);
     if (!(await this.canReadAny(others))) {
       throw new ExternalError(`cannot read ${url} or any other backup: status 400 or 404`, {

@@ -29,11 +29,11 @@ interface AwsRestoreOptions extends Pick<OpenOptions, "timeoutMs"> {
   readonly checkLock: () => Promise<void>;
   /** Recreates the members' missing EC2 instances and volumes, and returns the updated Terraform outputs. */
   readonly recreateLost: () => Promise<ClusterOutputs>;
-  /** Finds the endpoint of the leader. */
+  /** Returns the client URL of etcd's leader, so that the restore can stop it last; undefined if none is found. */
   readonly findLeader?: (() => Promise<string | undefined>) | undefined;
 }
 
-/** The success message for each step of a restore. templates/scripts/etcd-restore.py.hbs runs the steps. */
+/** The success message for each restore step that an EC2 instance runs (templates/scripts/etcd-restore.py.hbs). */
 const STEPS = {
   ping: "its machine responds",
   prepare: "prepared the new data",
@@ -52,10 +52,10 @@ interface Request {
 interface Reply {
   readonly id: string;
   readonly error?: string;
-  /** Whether the step failed only because the volume has no room to back up the database before the restore. */
+  /** Whether the restore step failed because the member's disk has no room for a safety backup of its old data. */
   readonly isAboutUndo?: unknown;
   readonly databaseBytes?: unknown;
-  /** Latest etcd revision in the stopped member's database; absent if the member has no database. */
+  /** Latest etcd revision in the member's database. Only in replies to a stop request, if a database exists. */
   readonly revision?: unknown;
   /** Paths of the files of a stopped member's write-ahead log. */
   readonly logFiles?: unknown;

@@ -47,7 +47,7 @@ export const connectionRefused: SsmFailure = {
 
 /**
  * Patterns for known errors of the AWS CLI and its Session Manager plugin, each with the message and advice to show.
- * The texts are from aws-cli 1.45.11. Version 2 adds `aws: [ERROR]: ` to some of them.
+ * The patterns are based on the output of aws-cli 1.45.11; version 2 prefixes some errors with `aws: [ERROR]: `.
  */
 const KNOWN: readonly (readonly [pattern: RegExp, failure: SsmFailure])[] = [
   [

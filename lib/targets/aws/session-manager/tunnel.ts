@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { cannotStart, connectionRefused, failureIn, timedOut, type SsmFailure } from "./failure";
 
-/** The local port, and the EC2 instance and port, that an AWS Session Manager tunnel connects. */
+/** The two ends of an AWS Session Manager tunnel: a local port, and a port on an EC2 instance. */
 export interface TunnelRoute {
   readonly region: string;
   readonly instanceId: string;
@@ -19,7 +19,7 @@ export interface TunnelRoute {
  * @see https://github.com/aws/session-manager-plugin/tree/mainline/src/sessionmanagerplugin/session/portsession
  */
 const OPENED = /Port \d+ opened for sessionId/;
-/** Text that the Session Manager plugin prints if it cannot connect to the remote port. The tunnel stays open. */
+/** Text that the Session Manager plugin prints when an open tunnel cannot connect to the port on the EC2 instance. */
 const CONNECTION_FAILED = "Connection to destination port failed";
 /** How long a tunnel keeps reporting "connection refused" after the instance has refused a connection. */
 const FAILURE_RELEVANT_MS = 10_000;
@@ -31,10 +31,7 @@ const DEADLINE_MS = 20_000;
 /** How long the Session Manager plugin gets to close its session after SIGINT, before it is killed. */
 const END_MS = 3000;
 
-/**
- * One port-forwarding tunnel to an EC2 instance, run by `aws ssm start-session`. The AWS CLI and its plugin are stopped
- * as a process group, because the plugin would outlive the CLI. Both stop when this Node.js process exits.
- */
+/** A port-forwarding tunnel to an EC2 instance, run as an `aws ssm start-session` child process. */
 export class SsmTunnel {
   /** Resolves when the tunnel's `aws ssm start-session` process has exited. */
   readonly ended: Promise<void>;
@@ -81,7 +78,7 @@ export class SsmTunnel {
   }
 
   /**
-   * Waits until the tunnel is open or has failed. Closes it after the timeout.
+   * Waits until the tunnel is open or has failed. A tunnel that takes too long to open is closed, and counts as failed.
    *
    * @returns the failure, or undefined if the tunnel is open
    */
@@ -122,6 +119,7 @@ export class SsmTunnel {
   private signal(signal: NodeJS.Signals): void {
     if (this.child.pid === undefined) return;
     try {
+      // The whole process group gets the signal, because the Session Manager plugin would outlive the AWS CLI.
       process.kill(-this.child.pid, signal);
     } catch {
       // All processes of the group have exited.
@@ -129,7 +127,7 @@ export class SsmTunnel {
   }
 }
 
-/** Seconds between SIGINT and SIGKILL for a tunnel's processes, when they are stopped because their parent died. */
+/** Seconds that a tunnel's orphaned processes get between SIGINT and SIGKILL after this Node.js process has died. */
 const GRACE_S = 3;
 
 /**
@@ -149,8 +147,8 @@ exec "$@" 3<&-
 const NOT_STARTED: Readonly<Record<number, string>> = { 126: "EACCES", 127: "ENOENT" };
 
 /**
- * Starts a program in a new process group, with a watchdog shell that stops the group if this Node.js process dies.
- * When the program exits, the caller must kill the group to end the watchdog. The group's ID is the child's PID.
+ * Starts a program in a new process group, with a watchdog shell that stops the group if this Node.js process dies. The
+ * watchdog outlives the program, so the caller must kill the group (`-child.pid`) when the program exits.
  */
 function spawnWithWatchdog(command: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
   // Standard input stays open, because the program may exit when it is closed.

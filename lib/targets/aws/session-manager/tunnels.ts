@@ -12,12 +12,12 @@ export interface TunnelDestination {
   readonly instanceId: string;
 }
 
-/** How long to wait before a closed tunnel is opened again. AWS limits the number of requests. */
+/** Delay before a closed Session Manager tunnel is reopened, to stay within the rate limits of AWS. */
 const REOPEN_MS = 5000;
 
 const LOOPBACK = "127.0.0.1";
 
-/** Tunnels through AWS Session Manager to all members. If a tunnel is closed, it is opened again on the same port. */
+/** AWS Session Manager tunnels to all members. A tunnel that drops is reopened on the same local port. */
 export class SsmTunnels {
   private readonly started = new Set<SsmTunnel>();
   private readonly closing = new AbortController();
@@ -31,7 +31,7 @@ export class SsmTunnels {
   }
 
   /**
-   * Opens all tunnels at the same time. If one fails, {@link tunnelFailure} returns the reason.
+   * Opens a Session Manager tunnel to each member, in parallel. If one fails, {@link tunnelFailure} returns the reason.
    *
    * @param isDirect checks whether etcd answers without a tunnel
    * @throws {ExternalError} for problems that affect all members, e.g. missing credentials
@@ -68,7 +68,7 @@ export class SsmTunnels {
   readonly tunnelFailure = (endpoint: string): TunnelFailure | undefined =>
     this.slots.get(endpoint)?.tunnel?.failure;
 
-  /** Closes all tunnels, and waits until their processes have exited. */
+  /** Closes all tunnels, and kills any of their processes that do not exit in time. */
   async close(): Promise<void> {
     this.closing.abort();
     await Promise.all([...this.started].map((tunnel) => tunnel.end()));
@@ -114,7 +114,7 @@ export class SsmTunnels {
   }
 }
 
-/** The instance and ports for tunneling to one member, and the latest tunnel that was opened with them. */
+/** One member's current Session Manager tunnel, with the EC2 instance ID and ports needed to reopen it. */
 interface TunnelSlot {
   readonly route: TunnelRoute;
   tunnel?: SsmTunnel;

@@ -9,10 +9,7 @@ import { DELETE_OLD_DATA } from "../../../common/messages";
 import { dataReleaseOf, OWNER_REMEDY, type MemberFolder } from "./member-folder";
 import type { ProcessRecord } from "./record";
 
-/**
- * Advice for the user, for each cause of an unexpected exit of etcd. It suggests moving a bad data directory away
- * instead of deleting it, which is enough for the member to get a fresh copy from its peers.
- */
+/** Advice for the user, for each known cause of an unexpected exit of etcd, such as a full disk. */
 const ADVICE: Readonly<Record<ExitCause, (folder: MemberFolder) => string>> = {
   "full disk": () =>
     `free some disk space, then run the same command again; the data is kept. You can ${DELETE_OLD_DATA}`,
@@ -28,14 +25,12 @@ const ADVICE: Readonly<Record<ExitCause, (folder: MemberFolder) => string>> = {
 };
 
 function moveAway({ dataDir }: MemberFolder, suffix: string): string {
+  // The data need not be deleted: moving it away is enough for the member to get a fresh copy from its peers.
   const path = relative("", dataDir);
   return `move its data away and run the same command again; the member then gets the data of the others:\n  mv ${path} ${path}-${suffix}`;
 }
 
-/**
- * Returns the member's previous etcd release if starting `release` is an upgrade to a later minor version; otherwise
- * undefined. A failed upgrade can go back to it, because etcd keeps the data format until all members are upgraded.
- */
+/** Returns the member's previous etcd release if `release` is a minor upgrade, e.g. 3.5 to 3.6; otherwise undefined. */
 export function upgradedFrom(folder: MemberFolder, release: string): string | undefined {
   const previous = dataReleaseOf(folder)?.release;
   const isUpgrade =
@@ -56,6 +51,7 @@ export function exitError(folder: MemberFolder, { how, release, logOffset }: Exi
 
   const cause = exitCauseIn(errors);
   if (previous !== undefined && errors.length > 0 && (cause ?? "damage") === "damage") {
+    // A failed upgrade can be rolled back, because etcd keeps the data format until all members are upgraded.
     return new ExternalError(message, {
       remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, set etcd.release to ${previous} and run ${quotedCommand("up")}\n${log}`,
     });

@@ -11,7 +11,7 @@ import { readPart } from "../../../common/read-part";
 export interface MemberFolder {
   readonly memberName: string;
   readonly path: string;
-  /** File with all settings as `ETCD_*` variables, in the format of systemd. */
+  /** Path of the member's etcd configuration: `ETCD_*` variables in systemd's `EnvironmentFile` format. */
   readonly envFile: string;
   readonly logFile: string;
   /** etcd's data directory (`ETCD_DATA_DIR`). It is kept when the member stops. */
@@ -58,10 +58,7 @@ export function dataReleaseOf(folder: MemberFolder): EtcdBinary | undefined {
   return parseRelease(release) === undefined ? undefined : { release, etcd };
 }
 
-/**
- * Saves which etcd release and binary last ran on the member's data. Unlike `process.json`, the file is kept when the
- * member stops, so it also proves later that the member once had data.
- */
+/** Writes the member's `data-release` file, which names the etcd release and binary that last ran on its data. */
 export function writeDataRelease(folder: MemberFolder, { release, etcd }: EtcdBinary): void {
   writeFileSync(folder.dataReleaseFile, `${release}\n${etcd}\n`);
 }
@@ -78,7 +75,7 @@ export function hasWal(folder: MemberFolder): boolean {
   return walFilesOf(folder).some((name) => name.endsWith(".wal"));
 }
 
-/** Whether the member's log shows that it was ever ready for clients: `serve` in etcd's server/embed/serve.go. */
+/** Whether the member's log file contains etcd's "ready to serve client requests" message (server/embed/serve.go). */
 export const wasReady = ({ logFile }: MemberFolder): boolean =>
   existsSync(logFile) && readFileSync(logFile).includes("ready to serve client requests");
 
@@ -88,13 +85,14 @@ export const wasReady = ({ logFile }: MemberFolder): boolean =>
  */
 export function dataStateOf(folder: MemberFolder, isRunning: boolean): ActualMember["data"] {
   if (hasWal(folder)) return "kept";
+  // Unlike `process.json`, this file is kept when the member stops, so it proves that the member once had data.
   if (existsSync(folder.dataReleaseFile)) return "lost";
   return isRunning && (!existsSync(folder.logFile) || wasReady(folder)) ? "lost" : "none";
 }
 
 /**
- * Returns the first bytes of the write-ahead log, as a fingerprint of whose data this is. They contain the member and
- * cluster IDs (`Create` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/wal/wal.go).
+ * Returns the first 64 bytes of the write-ahead log, which identify the member that wrote it. They contain the member
+ * and cluster IDs (`Create` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/wal/wal.go).
  *
  * @returns undefined if the log is missing or incomplete
  */
@@ -129,10 +127,11 @@ export function setDataAside(folder: MemberFolder, to?: string): string | undefi
 }
 
 /**
- * Returns the paths of the member's non-empty database files, including those in data directories that were moved
- * aside. Keys can be recovered from these files even without the write-ahead log.
+ * Returns the paths of the member's non-empty etcd database files, from which keys could be recovered. Searches its
+ * current data directory and renamed old ones.
  */
 export function databasesOf(folder: MemberFolder): string[] {
+  // Keys can be recovered even without the write-ahead log.
   return namesIn(folder.path)
     .filter((name) => name.startsWith(basename(folder.dataDir)))
     .map((name) => databaseIn(join(folder.path, name)))

@@ -11,7 +11,7 @@ import { readRecords, runningMembers } from "./record";
 /**
  * Checks that the ports of local members will be free when the members start. Call this before stopping any member.
  *
- * @param stops how running members will be stopped, which determines whose current ports count as free
+ * @param stops how running members will be stopped. With `all at once`, a member may take over another member's port
  * @throws ExternalError for the first port that cannot be used
  */
 export async function checkPorts(
@@ -47,13 +47,14 @@ export async function checkPorts(
 }
 
 /**
- * Checks that no other program has taken the client port of a local member that has exited, e.g. after a reboot.
- * Commands could otherwise talk to the wrong cluster. TLS endpoints are skipped, because certificates prevent this.
+ * Checks that no other program has taken the plain HTTP client port of a local member that has died, e.g. in a reboot.
+ * Commands could otherwise talk to the wrong cluster.
  *
  * @throws {ExternalError} if something listens at the plain HTTP endpoint of a member that has exited
  */
 export async function refuseTakenEndpoints(stateDir: string): Promise<void> {
   for (const [name, state] of readRecords(stateDir)) {
+    // With TLS, the certificates prevent a connection to the wrong cluster.
     if (state.kind !== "stale" || !state.record.clientUrl.startsWith("http:")) continue;
 
     // Listening on the port instead could make a concurrent start of the member fail.

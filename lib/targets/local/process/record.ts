@@ -10,12 +10,12 @@ import { memberFolder, membersFolder, type MemberFolder } from "./member-folder"
 const recordSchema = z.object({
   member: z.string(),
   pid: z.int().positive(),
-  /** Start time as the system reports it, which identifies the process together with `pid`; see `startTimeOf`. */
+  /** Start time of the process as the operating system reports it, used to detect a reused PID; see `startTimeOf`. */
   startTime: z.string(),
   /** Path of the etcd binary that the process runs. */
   etcd: z.string(),
   release: z.string(),
-  /** Hash of the CAs that the process has loaded; see `trustOf`. */
+  /** Hashes of the CA certificates that etcd loaded at startup, used to detect a change of CA; see `trustOf`. */
   trust: z.string(),
   /** When the process was started, in ISO 8601. */
   startedAt: z.string(),

@@ -37,8 +37,8 @@ const POLL_MS = 50;
 /** Timeout of one request for etcd's version. It is long enough for a member that is still starting. */
 const VERSION_TIMEOUT_MS = 1000;
 /**
- * How long to wait after an upgrade before checking that etcd has survived the replay of its write-ahead log. The
- * replay is much faster, unless the machine is busy.
+ * How long to let an upgraded etcd replay its write-ahead log before checking that it is still running. The value
+ * includes a large margin for busy machines.
  */
 const REPLAY_MS = 2_000;
 const LOG_KEPT_BYTES = 10 * 1024 * 1024;

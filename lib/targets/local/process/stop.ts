@@ -26,7 +26,7 @@ export interface StopResult {
  * Stops the etcd process of a local member. Its data and log are kept.
  *
  * @param timeoutMs how long to wait before SIGKILL. @default 90000
- * @throws ExternalError if the process is unknown or belongs to another user
+ * @throws ExternalError if the member's `process.json` is unreadable, or the process belongs to another user
  */
 export async function stopMember(folder: MemberFolder, timeoutMs?: number): Promise<StopResult> {
   const state = readRecord(folder);
