@@ -47,8 +47,8 @@ learners:
 # etcd's release and settings.
 # Default: the newest pinned 3.6 release (aws, ssh) or the installed one (local), with default settings
 etcd:
-  # Where AWS members get etcd. `bucket` uses the cluster's S3 bucket, where the deploy uploads the tarball, so
-  # members need no internet access. `download` fetches it from `downloadBaseUrl`.
+  # Where AWS members get etcd: from the cluster's S3 bucket (`bucket`), or from `downloadBaseUrl` (`download`).
+  # The deploy uploads the tarball to the bucket, so that members need no internet access.
   # Default: bucket
   source: bucket
 
@@ -333,8 +333,8 @@ etcd:
   # Default: the last 24 are kept, and one per day for 30 days
   # backup:
 
-# TLS settings: names and lifetime of generated certificates, or paths of your own PEM files on the machines.
-# `false` means plain HTTP.
+# TLS settings: `false` for plain HTTP, the names and lifetime of generated certificates, or paths of your own
+# PEM files, which must already be on the machines.
 # Default: mutual TLS with the certificates of `cdktf-etcd pki` in `pki/<name>`
 tls:
   # Your own TLS files for serving clients, as paths on each member. Needs `tls.peer` and `tls.operator`.

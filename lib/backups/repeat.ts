@@ -6,10 +6,10 @@ import { AccessDeniedError } from "./take";
 import { hasUnsaved, undoAdvice, type UndoContext } from "./undo";
 
 /**
- * Returns a message if the user is probably restoring a backup by mistake, or else undefined. It detects two cases:
+ * Returns a message if the backup to restore was probably chosen by mistake, or else undefined. There are two cases:
  *
- * - The previous restore (`last`) has already restored this backup.
- * - This is the automatic backup from just before the previous restore, but it lacks the last writes before then.
+ * - The previous restore (`last`) has already restored this backup, and the cluster is up.
+ * - The backup was taken automatically so that `last` can be undone, but it is missing the latest writes.
  */
 export async function findMistake(
   facts: BackupFacts,
@@ -35,8 +35,10 @@ export function mistakeError(mistake: string, last: Restore, context: UndoContex
 }
 
 /**
- * Returns the previous restore's incomplete safety backups: backups of the pre-restore data that lack the last writes.
- * Users may pick one by mistake, because an interrupted restore may have printed its name.
+ * Returns the backups that the previous restore took of the data it was replacing, but only those that lack the final
+ * client writes.
+ *
+ * An interrupted restore may have printed such a backup's name, so a user might mistake it for a complete copy.
  */
 function incompleteUndos(last: Restore): BackupFacts[] {
   const names = [last.liveUndo, last.undo].filter((name) => name !== last.undo || hasUnsaved(last));
@@ -44,8 +46,8 @@ function incompleteUndos(last: Restore): BackupFacts[] {
 }
 
 /**
- * Whether a restored cluster is up: a member has a quorum, and has reached the restore's `revision`. An "access denied"
- * reply also counts as up. If the cluster is down, the user may restore the same backup again to recover it.
+ * Whether the cluster is up after a restore: a member reports a quorum and at least the restored `revision`, or replies
+ * "access denied". Used to decide whether restoring the same backup again is a mistake or a needed recovery.
  */
 async function isServing({ revision }: Restore, { withClient, io }: UndoContext): Promise<boolean> {
   try {

@@ -82,9 +82,10 @@ export function unfinishedRestoreError(record: Restore): ExternalError {
 /**
  * Restores all members from a backup, or resumes an interrupted restore. The old data directories are kept.
  *
- * @param last the saved progress of the previous restore, read while the caller holds the cluster's lock
- * @throws {UsageError} if the backup is already restored, or is an incomplete safety backup that the previous restore
- * took. `request.startOver` skips both checks.
+ * @param last the saved progress of the previous restore. Read it while holding the cluster's lock.
+ * @throws {UsageError} if the backup was probably chosen by mistake, unless `request.startOver` is set:
+ * - The previous restore has already restored it, and the cluster is up.
+ * - It was taken automatically so that the previous restore can be undone, but it is missing the latest writes.
  */
 export async function restore(
   request: RestoreRequest,
@@ -223,8 +224,10 @@ async function unpackLatest(
 }
 
 /**
- * Runs the steps of a restore that need no downtime: creating the new data directories, and backing up the current
- * data. Returns the restore's parameters, and the result of that backup, which may have been skipped.
+ * Runs the steps of a restore that need no downtime: creates the new data directories, and backs up the running cluster
+ * so that the restore can be undone. `--without-undo` skips that backup.
+ *
+ * @returns the record that tracks the restore's progress, and the result of the backup
  */
 async function prepare(
   { snapshot, facts, presentRevision }: Review,
@@ -263,8 +266,10 @@ async function prepare(
 }
 
 /**
- * If an earlier restore was interrupted, completes its pre-restore backup and prints how to undo that restore. Call
- * this before a new restore overwrites the saved progress.
+ * Prints how to undo the previous restore if it was interrupted. First finishes backing up the data that it replaced.
+ * Call this before starting a new restore, which overwrites the previous one's progress record.
+ *
+ * @returns the previous restore's updated progress record
  */
 async function reportPrevious(previous: Restore, context: Context): Promise<Restore> {
   const hasIncompleteUndo = hasUnsaved(previous) && previous.withoutUndo !== true;
@@ -276,8 +281,9 @@ async function reportPrevious(previous: Restore, context: Context): Promise<Rest
 }
 
 /**
- * Checks that the revision planned for the restored cluster is higher than that of the old data, and returns `record`.
- * Throws otherwise, so that the user can rerun the restore, which then tries a higher revision.
+ * Checks that a restore will not move etcd's revision backward, and returns `record` unchanged. Throws if the data
+ * being replaced has already reached `record.revision`, the revision at which the restored cluster would start. The
+ * user can then rerun the restore, which tries a higher revision.
  */
 function requireHigherRevision(record: Restore, databases: readonly OldDatabase[] = []): Restore {
   const undo = parseBackupName(record.undo ?? "");
@@ -293,8 +299,10 @@ function requireHigherRevision(record: Restore, databases: readonly OldDatabase[
 }
 
 /**
- * Stops the members for a restore, and returns the restore's updated progress. Also backs up any writes that the
- * pre-restore backup missed, if that cannot safely wait until after the restore.
+ * Stops the members before their data is replaced with a backup, and returns the restore's updated progress record.
+ *
+ * Clients may have written more data since the restore took its safety backup. These writes are normally backed up
+ * after the restore; if waiting is unsafe, this function backs them up now.
  */
 async function stop(record: Restore, running: RunningState, context: Context): Promise<Restore> {
   const { machines, signal } = context;

@@ -39,8 +39,10 @@ export interface RestoreContext extends BackupContext, TimeLimit {
 
 export interface RestoredUsers {
   /**
-   * Checks the backup's etcd users before the restore, and prints which applications will lose access. Throws if an
-   * application seems to have taken a user name that cdktf-etcd needs for itself (only with `auth: true`).
+   * Checks the backup's etcd users before the restore, and prints which applications will lose access.
+   *
+   * With `auth: true`, cdktf-etcd reserves user names such as `operator`. Throws if a user in the backup has a reserved
+   * name but seems to belong to an application.
    */
   review(snapshot: Snapshot, present?: Authentication): Promise<void>;
   /** Sets up authentication in the restored cluster if the definition has `auth: true`. */
@@ -137,8 +139,8 @@ async function fitIntoQuota(original: Snapshot, context: RestoreContext): Promis
 }
 
 /**
- * Reads the cluster's state before a restore: the member best suited for a backup, and etcd's users and roles. Returns
- * undefined if no member can be read.
+ * Inspects the running cluster before a restore overwrites it. Returns the best member from which to back up the
+ * current data, and etcd's current users and roles. Returns undefined if no member can be read.
  */
 async function readPresentState(
   { kind }: BackupFacts,

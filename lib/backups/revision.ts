@@ -26,8 +26,8 @@ export function restoredRevision(highestKnown: number, now = Date.now()): number
 }
 
 /**
- * Whether an etcd revision is low enough for a restore, which must start the cluster at a higher revision. That higher
- * revision, plus years of writes, must fit the 15 digits that backup file names have for it.
+ * Whether a restore can start the cluster above this etcd revision. False if the revision is so high that a few years
+ * of writes could exceed 15 digits, the limit for revisions in backup file names.
  */
 export function canBeExceeded(revision = 0): boolean {
   return leavesRoom(restoredRevision(revision));
@@ -67,8 +67,9 @@ export async function chooseRevision(
 }
 
 /**
- * Returns the highest etcd revision known from an earlier restore, in either the restored data or the replaced data.
- * Ignores implausibly high revisions in the replaced data, because they may be forged.
+ * Returns the highest etcd revision recorded for an earlier restore. It considers:
+ * - the revision at which the restored cluster started
+ * - the revisions that the cluster had just before that restore, except implausibly high ones, which may be forged
  */
 function highestSeenBy(restore: Restore, backups: readonly Backup[]): number {
   const undo = backups.filter((backup) => backupName(backup) === restore.undo);

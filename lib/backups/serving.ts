@@ -10,8 +10,11 @@ import { PROBE_KEY } from "./take";
 const POLL_MS = 200;
 
 /**
- * Waits until all members serve the restored data, and disarms alarms that came with the backup. Then throws if the
- * members' data hashes differ; large databases are not hashed.
+ * Waits until all members serve the restored data, and clears any etcd alarms that the backup contained. Then compares
+ * the members' data hashes, unless the database is large.
+ *
+ * @param revision the etcd revision that each member must reach
+ * @throws {ExternalError} on a timeout, or if the hashes differ
  */
 export async function untilServing(
   revision: number,

@@ -104,18 +104,18 @@ export function explainFileError(what: string, error: unknown): unknown {
 }
 
 /**
- * Checks that the temporary folder has room for a restore. It needs 150 MB plus twice the size of the current database
- * or of the backup, whichever is larger. The factor of two covers a file and its gzipped copy, even if the data does
- * not compress.
+ * Checks that the temporary folder has room for a restore: 150 MB, plus twice the size of the current database or of
+ * the backup, whichever is larger.
  *
  * @param databaseBytes size of the cluster's current database
- * @param backup the unpacked backup, if it is already in the folder; it counts as one of the two copies
+ * @param backup the unpacked backup, if it is already in the folder. Its size is subtracted from the space needed.
  * @throws {ExternalError} if the temporary folder is too small
  */
 export function requireTemporarySpace(databaseBytes: number, backup?: Snapshot): void {
   const { bavail, bsize } = statfsSync(tmpdir());
   const { sizeBytes = 0 } = backup ?? {};
   const freeBytes = bavail * bsize + sizeBytes;
+  // The factor of two covers a file and its gzipped copy, even if the data does not compress.
   const neededBytes = 2 * Math.max(databaseBytes, sizeBytes) + OVERHEAD_BYTES;
   if (freeBytes >= neededBytes) return;
 

@@ -129,8 +129,10 @@ async function describeMember(client: MemberClient): Promise<SourceMember> {
 export const backupTime = (date = new Date()): string => `${date.toISOString().slice(0, 19)}Z`;
 
 /**
- * Downloads a member's snapshot, verifies it, and adds it to the backup store. A backup of possibly corrupt data is
- * labeled `suspect` instead of `wantedKind`, but `before-restore` backups keep their label.
+ * Downloads a member's snapshot, verifies it, and adds it to the backup store.
+ *
+ * @param wantedKind the backup's label, e.g. `regular`. If the member's data may be corrupt (`isSuspect`), any label
+ * except `before-restore` is replaced with `suspect`.
  */
 export async function takeBackup(
   { client, name, release, isSuspect = false }: SourceMember,

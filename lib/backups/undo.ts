@@ -75,16 +75,16 @@ const isTimeout = (error: unknown): boolean =>
   error instanceof EndpointProblem && (error.kind === "timed-out" || error.kind === "no-quorum");
 
 /**
- * Returns the members from which the pre-restore backup can be taken. Retries if no member responds in time.
- *
- * Timeouts are likely here: the restore has just written to every member's disk, and in etcd 3.6 even a status request
- * waits for a busy disk. Rerunning the restore would only cause the same load again.
+ * Returns the members from which a safety backup of the current data can be taken before a restore replaces it. Retries
+ * a few times if no member responds in time.
  */
 async function sourcesAfterStall(client: ClusterClient, { io, signal, onLine }: UndoContext) {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await io.sourceMembers(client);
     } catch (error) {
+      // Timeouts are likely: the restore has just written to every member's disk, and in etcd 3.6 even a status
+      // request waits for a busy disk. Rerunning the restore would only cause the same load again.
       if (!isTimeout(error) || attempt === STALL_ATTEMPTS) throw error;
       signal.throwIfAborted();
       onLine("no member has responded in time; trying again");
@@ -129,10 +129,11 @@ interface FinalState {
 }
 
 /**
- * Saves the last writes before a restore, by backing up the newest usable database among the stopped members. If that
- * backup fails, the error is returned instead of thrown.
+ * Backs up the newest usable database of the members that a restore has stopped, so that undoing the restore does not
+ * lose their last writes.
  *
- * @param options.mayBeReplaced whether the restore may already have replaced a member's database
+ * @param options.mayBeReplaced set to false if no member has switched to the restored data yet
+ * @returns the restore's updated progress, and the error if the backup failed
  */
 export async function saveFinalState(
   { unsaved = [], ...record }: Restore,
@@ -186,8 +187,11 @@ export async function saveFinalState(
 }
 
 /**
- * Backs up the restored cluster, and prints how to undo the restore. If the pre-restore backup missed the final writes,
- * first backs up the data that the restore replaced. Returns the restore's updated progress.
+ * Takes the backups that follow a restore, and prints how to undo the restore. It backs up:
+ * - the old data that the restore replaced, if that has writes that are not backed up yet
+ * - the restored cluster
+ *
+ * @returns the restore's progress record `done`, updated if the old data was backed up
  */
 export async function saveBothStates(done: Restore, context: UndoContext): Promise<Restore> {
   const { machines, io, signal, onLine } = context;
@@ -230,8 +234,10 @@ export async function saveBothStates(done: Restore, context: UndoContext): Promi
 }
 
 /**
- * Backs up the data that the previous restore replaced, if its pre-restore backup missed the final writes. A failure is
- * only a warning, so that a lost disk cannot block a new restore.
+ * Backs up the old data that the previous restore left on disk, if it has writes that are not backed up yet. A failure
+ * only prints a warning, so that a lost disk cannot block a new restore.
+ *
+ * @returns the previous restore's updated progress record
  */
 export async function completeUndo(last: Restore, context: UndoContext): Promise<Restore> {
   if (!hasUnsaved(last) || context.withoutUndo === true) return last;
@@ -256,9 +262,10 @@ function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { too
 }
 
 /**
- * Returns lines that say how to undo a restore, and where to find the writes that its pre-restore backup lacks.
+ * Returns message lines that tell the user how to undo a restore. If the backup taken before the restore lacks the
+ * latest writes, the lines also say where to find those writes.
  *
- * @param which how the lines refer to the restore, for example `the last restore`
+ * @param which the words that follow "to undo" in the message, e.g. `the previous restore`
  */
 export function undoAdvice(record: Restore, context: UndoContext, which = "this"): string[] {
   const { undo, firstUndo, undoMayLackWrites = false } = record;

@@ -123,10 +123,10 @@ async function* get(options: RequestOptions): AsyncGenerator<Buffer> {
 }
 
 /**
- * Returns the undici dispatcher that connects to `server`, directly or through a proxy. The proxy is chosen per server,
- * because a redirect can lead to a host in NO_PROXY.
+ * Returns the undici dispatcher that connects to `server`, directly or through a proxy. Throws if a download was
+ * redirected from HTTPS to HTTP.
  *
- * @param requested the download's original URL; if it is HTTPS and `server` is not, this throws
+ * @param requested the download's original URL, before any redirect to `server`
  */
 function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
   if (requested.protocol === "https:" && server.protocol !== "https:") {
@@ -134,6 +134,7 @@ function dispatcherFor(server: URL, requested: URL): Undici.Dispatcher {
   }
 
   const { Pool, ProxyAgent } = lazyRequire("undici") as typeof Undici;
+  // The proxy is chosen per server, because a redirect can lead to a host in NO_PROXY.
   const proxy = proxyFor(server);
   if (proxy === undefined) return new Pool(server);
 

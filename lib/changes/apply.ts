@@ -166,11 +166,12 @@ class Rollout {
   }
 
   /**
-   * Compares the members' data hashes before a step, if a running voter has not been checked for corruption yet, e.g.
-   * because it was down earlier.
+   * Checks for corruption before a rollout step, by comparing the members' data hashes. Only does so if a running voter
+   * has not been checked yet, e.g. because it was down earlier.
    *
-   * @throws {StateChangedError} after comparing, which can take minutes, so that the caller plans again
    * @throws {ExternalError} if it finds new corruption
+   * @throws {StateChangedError} if the quorum is lost, and also after a successful comparison. This tells the caller to
+   * plan again, because comparing can take minutes, and the cluster may have changed meanwhile.
    */
   private async compareLateMembers(step: Step, state: ClusterState): Promise<void> {
     // A restart keeps the data, so it needs no second comparison.
@@ -211,8 +212,10 @@ class Rollout {
   }
 
   /**
-   * Waits until the members elect a leader, or until the rollout can continue without one, e.g. by starting a stopped
-   * member. Throws on a timeout, unless `steps` includes a restart, which may restore the quorum.
+   * Waits until the members elect a leader. Returns early if there is work that needs no leader, such as starting a
+   * stopped member.
+   *
+   * A timeout normally throws. It is tolerated if `steps` includes a restart, because that may restore the quorum.
    */
   async waitForLeader(steps: readonly Step[]): Promise<void> {
     this.wait.onLine("waiting until the members elect a leader");
@@ -221,8 +224,11 @@ class Rollout {
   }
 
   /**
-   * Whether the rollout can end after its last step. If the steps left the cluster without a leader, this waits until a
-   * leader is elected or another step is due, and then returns false. If the wait times out, it returns true.
+   * Whether the rollout can end, now that no steps are left. False means that the caller must inspect the cluster
+   * again.
+   *
+   * True at once if the cluster has a quorum or no step has run. Otherwise, waits for a leader or for a new step to
+   * become necessary. Returns false if either happens, and true if the wait times out.
    */
   async isFinished({ hasQuorum }: ClusterState): Promise<boolean> {
     // The extra check is needed because members report an unfinished downgrade only once they have a leader.
@@ -254,10 +260,11 @@ function refuseOutage(steps: readonly Step[], state: ClusterState): void {
 }
 
 /**
- * Picks the member changes to run next, normally just the first step. All steps that start a member run together,
- * because the members may need each other for a quorum. If `mustRestartTogether` is set, restarts run with them.
- *
- * @returns an empty array if the remaining steps must wait for a quorum
+ * Returns the planned steps to run next, in parallel. The first case that applies wins:
+ * - If `mustRestartTogether` is set: all steps that start or restart a member.
+ * - If members need starting: all steps that start one, because they may need each other for a quorum.
+ * - If there is no quorum: an empty array.
+ * - Otherwise: only the first step.
  */
 function nextSteps(
   steps: readonly Step[],

@@ -134,8 +134,10 @@ export function leaderAndFollowers<T extends { readonly status: MemberStatus }>(
 }
 
 /**
- * Determines the member list, the leader and whether there is a quorum, from what the members reported (`answer`).
+ * Returns etcd's member list, the leader, and whether the cluster has a quorum.
  *
+ * @param actual the members found on the machines
+ * @param answer the member list and statuses that etcd reported; undefined if no member responded
  * @param recorded the member list that was last saved, used as a fallback if there is no quorum
  */
 export function membershipOf(

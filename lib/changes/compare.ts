@@ -70,9 +70,12 @@ function createStep({ name }: WantedMember, { wanted, actual }: ClusterState): S
 }
 
 /**
- * Returns the next step for a member of an existing cluster; undefined if it needs none. The first case that applies
- * wins: add it if it has not joined, replace it if its data is lost or corrupt, start it if it is stopped, promote it
- * if it should vote, and restart it if its settings changed or the user asked for that.
+ * Returns the next step for a member of an existing cluster; undefined if it needs none. The first match wins:
+ * - `add` if it has not joined yet
+ * - `replace` if its data is lost or corrupt
+ * - `start` if it is stopped
+ * - `add` if it is a learner that should vote, because that step also promotes learners
+ * - `restart` if its settings have changed, or the user requested a restart
  */
 function updateStep(
   { name: member, settings }: WantedMember,
@@ -115,8 +118,8 @@ function disarmSteps({ corruption }: ClusterState): PlannedStep[] {
 }
 
 /**
- * Returns the steps that remove members which were deleted from the definition. If the cluster has no quorum, such a
- * member may get a start step instead, because the removal may need its vote.
+ * Returns a `remove` step for each member that was deleted from the definition. If that member is stopped and the
+ * cluster has no quorum, returns a `start` step instead, because etcd needs a quorum to remove a member.
  */
 function stepsForLeaving(state: ClusterState): PlannedStep[] {
   const removal = { kind: "remove", reason: "not in the definition" } as const;

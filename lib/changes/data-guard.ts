@@ -26,10 +26,11 @@ export const presentVoters = (state: ClusterState): ListedMember[] =>
 
 /**
  * Compares the running members' data hashes, and returns which members were checked and which are corrupt. Hashing is
- * expensive, so callers reuse the result between steps.
+ * expensive, so callers reuse the result.
  *
- * @returns an empty object if there is no quorum, or if hashing was skipped because the database is large
- * @throws {ExternalError} if the comparison is inconclusive, and a planned step could spread corruption or lose data
+ * @returns an empty object if there is no quorum, or if the database is large and `evenIfLarge` is not set
+ * @throws {ExternalError} if it is unclear which members have intact data, and that makes a planned change unsafe. For
+ * example, removing a member could discard the only intact copy.
  */
 export async function inspectData(
   state: ClusterState,

@@ -72,7 +72,7 @@ export async function defragment(
   const leaderLast = members.toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader));
 
   const results: DefragmentedMember[] = [];
-  /** Maps the ID of each member reached so far to the endpoint that led to it. */
+  /** The endpoint at which each member answered, by member ID. Several endpoints can lead to the same member. */
   const reached = new Map<string, string>();
   for (const { member } of leaderLast) {
     const before = await getStatus(member);
@@ -127,8 +127,10 @@ function explainFullDisk(cause: unknown, name: string, status: MemberStatus): ne
 }
 
 /**
- * Warns about voting members that were not defragmented because no endpoint reaches them. Throws instead if an endpoint
- * may be a load balancer, because the user then expects the whole cluster to be defragmented.
+ * Warns about voting members that were not defragmented because none of the given endpoints leads to them.
+ *
+ * @throws {ExternalError} instead of warning, if an endpoint looks like a load balancer. A user who passes a load
+ * balancer expects all members to be defragmented.
  */
 function reportMissed(
   listed: readonly ListedMember[],

@@ -52,8 +52,9 @@ function otherScheme({ state: { wanted, listed } }: GuardContext): UsageError | 
   const isSame = [...schemes(wanted.map(({ peerUrl }) => peerUrl))].every((scheme) => old.has(scheme));
   if (old.size === 0 || isSame) return undefined;
 
-  if (!old.has("https:"))
+  if (!old.has("https:")) {
     return restoreRequiredError("the cluster was created without TLS, which cannot be changed");
+  }
   // Without TLS, users who have only a certificate cannot log in.
   const firstStep = "deploy auth: false if authentication is on, ";
   return restoreRequiredError("the cluster was created with TLS, which cannot be changed", firstStep);
@@ -105,8 +106,8 @@ function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undef
 }
 
 /**
- * Returns an error if the rollback of an unfinished upgrade would remove or replace the last member on the old version.
- * Once that member left, etcd would complete the upgrade, and the rollback would fail.
+ * Guards the rollback of an unfinished etcd upgrade: returns an error if the plan removes or replaces the last member
+ * that still has the old version. Without that member, etcd would finish the upgrade, and the rollback would fail.
  */
 function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undefined {
   const to = wantedReleaseIn(state);

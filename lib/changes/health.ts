@@ -39,11 +39,11 @@ export interface HealthOptions {
 }
 
 /**
- * Waits until members are healthy, so that the next change cannot cost the quorum.
+ * Waits until the members are healthy, so that the next change does not risk the quorum.
  *
  * @param check runs the health checks; simulation tests replace it
- * @returns the statuses of the members, which all name the same leader
- * @throws {ExternalError} if they are not healthy in time, or waiting cannot help
+ * @returns the members' statuses
+ * @throws {ExternalError} on timeout, or immediately on a permanent failure such as denied access
  */
 export async function untilHealthy(
   connection: ClusterConnection,

@@ -28,10 +28,11 @@ export interface Handover {
 }
 
 /**
- * Transfers the leadership to `handover.next`, and waits until the members follow the new leader.
+ * Transfers the leadership to `handover.next`, and waits until all members follow the new leader. If they do not, tries
+ * to give the leadership back to the old leader, and throws.
  *
- * @returns the error if the transfer request failed; undefined on success
- * @throws {ExternalError} if a member does not follow the new leader, after trying to move the leadership back
+ * @returns undefined on success, or the error if the transfer request itself failed
+ * @throws {ExternalError} if the members do not follow the new leader in time
  */
 export async function handOver(handover: Handover): Promise<EndpointProblem | undefined> {
   const { leader, next, moveLeader, untilHealthy, onLine } = handover;

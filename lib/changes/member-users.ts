@@ -48,8 +48,8 @@ export function managedUsers(cluster: Cluster): string[] {
 }
 
 /**
- * Checks whether an application already uses an etcd user name that cdktf-etcd reserves: `root`, `operator` or a
- * member's name. Returns the evidence, e.g. `["etcd-0 has a password"]`, or an empty list.
+ * Returns signs that an application uses the etcd user `name`, e.g. `["etcd-0 has a password"]`, or an empty list.
+ * `name` is one that cdktf-etcd reserves for itself: `root`, `operator` or a member's name.
  */
 export function conflictOf(name: string, roles: readonly string[], withPassword: boolean): string[] {
   if (withPassword) return [`${name} has a password`];

@@ -78,9 +78,10 @@ async function appendEntry(client: ClusterClient): Promise<bigint> {
 }
 
 /**
- * Checks whether the learner has applied the Raft entry at `index`, and returns the reason if it has not.
+ * Returns why a learner has not applied the Raft entry at `index` yet, e.g. "it has not caught up with the leader".
  *
- * @returns undefined if it has applied the entry, or if etcd does not allow this user to query a learner
+ * @returns undefined if it has applied the entry. Also undefined if we cannot check, because we log in with a password
+ * and learners reject logins.
  */
 async function whyNotApplied(index: bigint, promotion: Promotion): Promise<string | undefined> {
   const { learner, others, withClient } = promotion;

@@ -25,11 +25,12 @@ export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOth
   readonly state: ClusterState;
   readonly machines: Machines;
   /**
-   * Checks for corrupt data by comparing the voters' hashes, unless this command has already done so. The health check
-   * cannot replace this, because it does not hash large databases.
+   * Checks for corruption by comparing the voting members' data hashes. Does nothing if this command has already
+   * compared them. It is needed because the regular health check skips the hashes of large databases.
    *
-   * @throws {ExternalError} if it finds a corrupt voter
-   * @throws {StateChangedError} to make the caller plan again, because a comparison can take minutes
+   * @throws {ExternalError} if a member's data is corrupt
+   * @throws {StateChangedError} if the comparison ran and passed. The cluster may have changed in the minutes that this
+   * can take, so the caller must plan its steps again.
    */
   readonly requireCompared: () => Promise<void>;
 }
@@ -59,8 +60,9 @@ export function carryOut(step: Step, context: StepContext): Promise<void> {
 }
 
 /**
- * Stops a member and moves its data aside if a failed first deploy left data with a different `--initial-cluster`. Such
- * data belongs to a different cluster, so this must run for all `create` steps before any member starts.
+ * Cleans up after a failed first deploy. If a member that is about to be created already has data from a different
+ * `--initial-cluster`, stops it and moves that data aside. Call this for all new members before starting any of them,
+ * because the old data belongs to a different cluster.
  */
 export async function discardFirstAttempt(
   { kind, member }: Step,

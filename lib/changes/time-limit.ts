@@ -28,8 +28,10 @@ export function timeLimitMs({ timeoutMs, isTimeoutGiven = false }: TimeLimit, da
 }
 
 /**
- * Returns the size of the largest member database. If there is data but no size is known, it assumes the backend quota.
- * Timeouts grow with this size, because a new or lagging member must receive a full copy.
+ * Returns the size of the largest database among the members. If members have data but none reports a size, returns
+ * etcd's storage quota as an estimate.
+ *
+ * Used to scale timeouts, because a new or lagging member must receive a full copy of the database.
  */
 export function largestDatabaseBytes(state: ClusterState): number {
   const { actual, statuses = [] } = state;

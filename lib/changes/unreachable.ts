@@ -22,9 +22,8 @@ export function mustWait({ kind, member }: Step, state: ClusterState, allowDownt
 }
 
 /**
- * Detects a requested change of etcd's minor version, e.g. from 3.5 to 3.6, that has not begun on any member.
- *
- * @returns the oldest release that the members have now, e.g. `3.5.21`; undefined if there is no such change
+ * Returns the oldest etcd release among the members, e.g. `3.5.21`, if the definition asks for a minor version that no
+ * member has yet, e.g. 3.6. Otherwise returns undefined.
  */
 export function otherMinorRelease(state: ClusterState): string | undefined {
   const wanted = minorVersion(wantedReleaseIn(state) ?? "");
@@ -43,7 +42,8 @@ const checksOf = (members: readonly UnreachableMember[]): string =>
 /**
  * Creates the error for a cluster in which too few members are reachable to form a quorum.
  *
- * @returns a {@link LostDataError} if no reachable member reports a leader, else a plain {@link ExternalError}
+ * @returns a plain {@link ExternalError} if the cluster still has a leader. Otherwise a {@link LostDataError}, which
+ * makes the `up` command suggest restoring a backup.
  */
 export function unreachableMajorityError({ unreachable = [], statuses = [] }: ClusterState): ExternalError {
   const causes = causesOf(unreachable);
@@ -73,9 +73,9 @@ export function requireReachable(state: ClusterState, allowDowntime: boolean): v
 /**
  * Throws if any member is unreachable. Used by commands that change every member, such as `restore`.
  *
- * @param otherwise what to tell the user to do after removing a lost machine from the cluster definition, e.g. "run
- * this command again"
- * @throws {ExternalError} if a machine cannot be reached
+ * @param otherwise text that completes the error's advice "if a machine is gone, remove NAME from the definition, and
+ * …", e.g. "run this command again"
+ * @throws {ExternalError} if `unreachable` is not empty
  */
 export function requireAllMembers(otherwise: string, unreachable: readonly UnreachableMember[]): void {
   if (unreachable.length > 0) {

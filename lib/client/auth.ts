@@ -96,8 +96,8 @@ async function writableRanges(member: MemberClient, role: string): Promise<reado
 }
 
 /**
- * Whether the permissions, added up as etcd does, cover practically all keys. Covering the printable ASCII range from
- * `!` to `~` is enough, because other keys are rare.
+ * Whether the key ranges of these etcd permissions together cover all keys that start with a printable ASCII character
+ * (`!` to `~`). This counts as full access, because other keys are rare.
  */
 function coverAllKeys(ranges: readonly IPermission[]): boolean {
   let end: Buffer = Buffer.from("!");

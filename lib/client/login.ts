@@ -53,10 +53,11 @@ export class Login {
   }
 
   /**
-   * Discards the cached auth token if a call has failed because of it, so that the next call logs in again.
+   * Handles a failed etcd call: if the auth token was invalid or missing, clears the cached token so that the next call
+   * logs in again.
    *
-   * @param used the token that was cached before the failed call; a newer token is not discarded
-   * @returns whether to retry the call
+   * @param used the token that was cached when the failed call began. If a newer token has replaced it, that is kept.
+   * @returns true if the token caused the failure, so the call should be retried
    */
   discardRejected({ kind }: EndpointProblem, used: Token | undefined): boolean {
     // A user is required: authentication was enabled after the login.

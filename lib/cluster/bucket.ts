@@ -11,7 +11,7 @@ export const ACCOUNT_ID_LENGTH = 12;
 /**
  * Returns the name of the cluster's S3 bucket: `aws.bucket.name` if set, or else `etcd-<name>-<account>-<region>`.
  *
- * @param accountId the AWS account ID, or a placeholder for it, which keeps EC2 user data independent of the account
+ * @param accountId the AWS account ID. EC2 user data uses a placeholder instead, so that it is the same in any account.
  */
 export function bucketName({ name, aws }: Pick<AwsCluster, "name" | "aws">, accountId: string): string {
   return aws.bucket.name ?? defaultBucketName(name, accountId, aws.region);

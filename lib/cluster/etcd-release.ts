@@ -166,8 +166,9 @@ export function canDowngrade(from: string, to: string): boolean {
 }
 
 /**
- * Returns the etcd releases to install on the way from `from` to `to`, in order; empty for a direct upgrade. A step is
- * the newest known patch of a minor version, or just the minor version (`3.8`) if no patch is known.
+ * Returns the intermediate etcd releases that an upgrade from `from` to `to` must install, in order. The list is empty
+ * if a direct upgrade works. Each entry is the newest known patch release, such as `3.6.14`, or only a minor version,
+ * such as `3.8`, if cdktf-etcd knows no release of it.
  *
  * @throws TypeError when an argument is neither a release nor a minor version
  */

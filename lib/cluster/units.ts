@@ -10,7 +10,7 @@ export function refuse(message: string, input: unknown, remedy?: string): Parsed
   return { ok: false, message: `${message}, got ${quote(input)}`, remedy };
 }
 
-/** Returns a failed result with the text "must be <allowed>, got <input>". */
+/** Returns a parse failure with the message "must be <allowed>, got <input>", and an optional remedy. */
 export function mustBe(allowed: string, input: unknown, remedy?: string): Parsed<never> {
   return refuse(`must be ${allowed}`, input, remedy);
 }

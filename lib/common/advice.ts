@@ -64,8 +64,8 @@ export function withSelector<T>(options: RunContext, run: (context: RunContext) 
 }
 
 /**
- * Calls `run` with fallback CLI options (e.g. `--endpoints`) for the commands that its error messages suggest. If an
- * outer call has already set options, the fallback is ignored.
+ * Calls `run`, and returns its result. While it runs, commands that are suggested in messages include `options`, e.g.
+ * `cdktf-etcd status --endpoints URL`. If a caller has already set such options, those are used instead.
  */
 export const withDefaultSelector = <T>(options: ClusterSelector, run: () => T): T =>
   runContexts.run(runContexts.getStore() ?? options, run);
@@ -88,9 +88,9 @@ export function addToRunContext(found: RunContext): void {
  * Returns a command line to suggest in a message, e.g. `cdktf-etcd up --cluster prod.yaml`. It copies options like
  * `--cluster` from the running command, so do not call it at import time.
  *
- * @param words the subcommand and its arguments, quoted for a shell. Pass all options of `up` here instead of
- * appending them to the result, because `up` can become two commands (`cdktf deploy` and `roll`).
- * @param instead overrides for the running command's options; an empty value omits that option
+ * @param words the subcommand and its arguments, shell-quoted, e.g. `up --dry-run`. Do not append options of `up` to
+ * the result: for users with their own CDKTF stack, it is two commands (`cdktf deploy`, then `cdktf-etcd roll`).
+ * @param instead values that replace the copied options; an empty value omits that option
  */
 export function commandFor(words: string, instead: RunContext = {}): string {
   const selector = { ...runContexts.getStore(), ...instead };

@@ -39,9 +39,13 @@ export interface VersionOptions {
 }
 
 /**
- * Checks whether the server at an address is etcd, by sending `GET /version`. etcd responds on its client and peer
- * ports, even without a quorum. Does not verify the server's certificate. A server that rejects the client's
- * certificate, or requires one, is assumed to be etcd.
+ * Sends `GET /version` to find out whether a server is etcd, which responds on its client and peer ports even without a
+ * quorum. Does not verify the server's certificate. Returns:
+ *
+ * - `etcd` for etcd's response. A server that demands or rejects a client certificate is also assumed to be etcd.
+ * - `other` for any other HTTP response
+ * - `silent` on a timeout
+ * - `closed` if the connection fails or closes without a response
  */
 export function getVersion(
   { host, port }: { readonly host: string; readonly port: number },

@@ -25,10 +25,10 @@ export function keepUntagged(element: TerraformElement & { resetTags?: () => voi
 }
 
 /**
- * Copies the data volume's tags, except `Name`, to the instance's `volume_tags`. The AWS provider applies `volume_tags`
- * to all attached volumes, so the data volume would lose each tag that is missing there.
+ * Adds a CDKTF aspect that copies the data volume's tags, except `Name`, to the instance's `volume_tags`. Without it,
+ * the volume would lose its tags, because the AWS provider overwrites them with `volume_tags`.
  *
- * @param volume must have been created before the instance, so that aspects visit it first
+ * @param volume the data volume. Construct it before `instance`, so that tags added by other aspects are copied too.
  */
 export function shareVolumeTags(volume: EbsVolume, instance: Instance): void {
   const name = { Name: instance.volumeTagsInput!["Name"]! };

@@ -41,8 +41,8 @@ export function addListLocal(scope: Construct, id: string, expressions: readonly
  * Replaces the CDKTF tokens in a value with the Terraform expressions that they stand for. Unlike tokens, the
  * expressions are stable, so they can be compared and hashed.
  *
- * @param preparing resolve cross-stack references too, so that resources with the same address in different stacks get
- * different expressions
+ * @param preparing whether to resolve cross-stack references too. If false, two resources with the same Terraform
+ * address in different stacks look identical.
  */
 export function resolveTokens<T>(scope: Construct, value: T, preparing = false): T {
   const resolver = new DefaultTokenResolver(new StringConcat());

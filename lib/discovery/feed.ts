@@ -49,8 +49,11 @@ export class Feed {
   ) {}
 
   /**
-   * Checks once that the etcd watch is up to date, and starts or restarts the watch if necessary.
-   * @throws EndpointProblem if a request or the watch fails; the signal's reason if it is aborted
+   * Runs one health check of the etcd watch: reads the cluster's revision, and requests a progress notification. Starts
+   * a new watch instead if there is none, a different member responded, or the cluster was restored from a backup.
+   *
+   * @throws EndpointProblem if a request fails, or the watch has ended or hangs
+   * @throws the signal's reason if it is aborted
    */
   async check(signal: AbortSignal): Promise<void> {
     this.throwIfBroken();

@@ -94,8 +94,8 @@ export class InstanceTable {
   }
 
   /**
-   * Replaces the cache with the keys read at `revision`, and returns the differences. The first call reports each
-   * service instance as `added`, in revision order.
+   * Replaces the cached service instances with the etcd keys `kvs`, which were read at `revision`. Returns what has
+   * changed. The first call reports every instance as `added`, oldest write first.
    */
   replace(kvs: readonly KeyValue[], revision: bigint): Finding[] {
     if (this.revision === 0n) {

@@ -317,10 +317,11 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
 }
 
 /**
- * Does a dry run of {@link restore}: checks the machines and the backup, and downloads etcd. Changes no member.
+ * Does a dry run of {@link restore}: tests the backup without changing any member. Over SSH, it also checks the
+ * machines and downloads etcd for them. An etcd that cdktf-etcd does not manage is a warning here, but an error in a
+ * real restore.
  *
- * @throws {UsageError | ExternalError} if a restore would be refused. As an exception, a conflicting etcd installation
- * on an SSH machine causes only a warning.
+ * @throws {UsageError | ExternalError} if any other check fails
  */
 export function rehearseRestore(options: RestoreOptions, io: Io): Promise<void> {
   return withRestore("read", options, io, dryRunRestore);

@@ -162,7 +162,7 @@ async function releaseOf(
   return { release, sha256, downloadBaseUrl, hasDefinition: true, ...installedEtcd(cluster) };
 }
 
-/** Matches etcdctl flags that are followed by a value, such as `-w` in `-w json`. */
+/** Matches the global etcdctl flags whose value `splitArguments` skips, such as `-w` in `-w json`. */
 const TAKES_VALUE = /^(-w|--(write-out|password|auth-jwt-token|\w+-timeout|keepalive-time|max-\w+-bytes))$/;
 
 /**

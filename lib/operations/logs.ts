@@ -33,10 +33,10 @@ const LAST_LINES = 100;
 const MAX_LINE_LENGTH = 16 * 1024;
 
 /**
- * Yields the members' log lines, or on AWS the shell commands for reading them. Log lines are untrusted input, so print
- * them with `printLine`.
+ * Yields the members' log lines. For an AWS cluster, instead yields shell commands with which the user can read the
+ * logs. Log lines are untrusted input, so print them with `printLine`.
  *
- * @throws {UsageError} if the member or the time is invalid
+ * @throws {UsageError} if `options.member` or `options.since` is invalid
  * @throws {ExternalError} if no log can be read. If only some logs fail, `onWarning` gets their errors.
  */
 export async function* logs(options: LogsOptions, { signal, onWarning }: LogsIo): AsyncGenerator<string> {

@@ -216,9 +216,9 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
 }
 
 /**
- * Verifies the cluster, and sorts the findings into problems and warnings.
+ * Runs the cluster's health checks, and returns a summary with the problems and warnings that they found.
  *
- * @param dueBy certificates that were due for renewal before this time are reported as problems; undefined skips this
+ * @param dueBy if set, each certificate whose renewal date is earlier than this is also reported as a problem
  */
 async function verify(dueBy: Date | undefined, options: Options, io: Io): Promise<Result> {
   const { report, isHealthy } = await verifyCluster(options, io);

@@ -39,8 +39,9 @@ export interface ChangeResult extends Changes, Outcome {
  * them. It can be run again after an interruption. The caller must hold the cluster's lock, and verify the cluster
  * afterwards.
  *
- * @throws {UsageError} if the change would harm the cluster, or the user does not agree
- * @throws {ExternalError} if data is missing, or a step fails; at the end, if a member's machine is not reachable
+ * @throws {UsageError} if the change would harm the cluster, or the user declines
+ * @throws {ExternalError} if a step fails, or member data that the cluster needs is lost
+ * @throws {ExternalError} if a member's machine is unreachable. Changes that are safe without it are applied first.
  */
 export async function change(context: ChangeContext): Promise<ChangeResult> {
   const { deployment, cluster, options, io, onChange } = context;
@@ -90,12 +91,13 @@ export async function planChange(context: ChangeContext, known?: DataFindings): 
 }
 
 /**
- * Checks the members' data for corruption, unless planning already did. If data is corrupt, prints and returns a new
- * plan that includes the repair, asking for confirmation if needed.
+ * Checks the members' data for corruption before `plan` is applied, and returns the plan to apply. If data is corrupt,
+ * this is a new plan that includes the repair; the user sees it and may be asked to confirm it.
  */
 async function withComparedData(plan: ChangePlan, context: ChangeContext): Promise<ChangePlan> {
   const { cluster, options, io } = context;
   const { machines, clusterState, steps } = plan.survey;
+  // If `compared` is set, the data was already checked during planning.
   if (machines === undefined || steps.length === 0 || clusterState.compared !== undefined) return plan;
 
   const findings = await inspectData(clusterState, machines.etcd, { evenIfLarge: true });

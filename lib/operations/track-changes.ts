@@ -5,15 +5,16 @@ import type { Progress } from "../common/print";
 import { ensureCertificates } from "../project/certificates";
 
 /**
- * Callback that marks the certificates or the cluster as modified, so that a later error can tell the user.
+ * Callback through which a command records that it is modifying the certificates or the cluster. If the command then
+ * fails, its error says what was modified.
  *
- * @returns a function that removes the mark, for when nothing was modified after all
+ * @returns an undo function, to call if the command modified nothing after all
  */
 export type OnChange = (what: Exclude<Changed, "nothing">) => () => void;
 
 /**
- * Runs `command`. If it throws a `CdktfEtcdError`, sets `error.changed` to what the command had reported as modified
- * through `onChange`: `nothing`, `certificates` or `cluster`.
+ * Runs `command`, and tracks what it modifies, which it reports by calling `onChange`. If it throws a `CdktfEtcdError`,
+ * sets `error.changed` to what was already modified: `"nothing"`, `"certificates"` or `"cluster"`.
  */
 export async function trackChanges<T>(command: (onChange: OnChange) => Promise<T>): Promise<T> {
   let changed: Changed = "nothing";
@@ -30,10 +31,10 @@ export async function trackChanges<T>(command: (onChange: OnChange) => Promise<T
 }
 
 /**
- * Issues the cluster's missing or invalid certificates. Reports this to `onChange`, so that a later error does not
- * claim that nothing was changed.
+ * Creates the cluster's missing certificates, and reissues invalid ones.
  *
- * @returns the certificates that it has issued, or in a dry run would issue
+ * @param onChange records that certificates were modified, so that the user can be told if the command fails later
+ * @returns the paths of the changed files; in a dry run, of the files that would change
  */
 export async function issueCertificates(
   cluster: Cluster,

@@ -22,6 +22,7 @@ import { DEFAULT_WAIT_MS, verifyCluster, type Verification, type VerifyProgress 
 export interface UpOptions extends ClusterOptions {
   /**
    * Allows restarts that can cause an outage: with fewer than three members, no quorum, or an unreachable machine.
+   * Over SSH, it also allows installing different CAs, which locks out existing clients. Always on for local clusters.
    *
    * @default false
    */

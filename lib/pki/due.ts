@@ -8,8 +8,8 @@ import { authoritiesOf, type ListedCertificate } from "./inventory";
 import { clientPlan, memberPlans, type LeafPlan, type Pki } from "./plan";
 
 /**
- * Finds the certificates of `members` and the operator that are due for renewal, and returns the specifications for
- * reissuing them.
+ * Returns a renewal plan for each certificate that expires soon, among those of `members` and the CLI's own client
+ * certificate. Skips certificates that expire with their CA, or that the cluster's CA did not sign.
  */
 export function dueLeaves(pki: Pki, members: readonly string[]): LeafPlan[] {
   const { layout, now } = pki;

@@ -52,9 +52,9 @@ export function planesInUse(pki: Pki): Plane[] {
 }
 
 /**
- * Checks that the cluster has at least one certificate or key.
+ * Checks that the cluster has at least one certificate or key file. Temporary files do not count.
  *
- * @throws {ExternalError} if there are no certificates, apart from temporary files of an interrupted run
+ * @throws {ExternalError} if it has none
  */
 export function assertNotEmpty(pki: Pki): void {
   if (planesInUse(pki).length > 0 || !Object.values(authoritiesOf(pki)).every(isAbsent)) return;

@@ -152,11 +152,12 @@ export interface RenewRequest {
 }
 
 /**
- * Renews member and client certificates with new keys: all, the named ones, or by default the ones that are due.
+ * Renews member and client certificates, with new keys. By default, renews those that expire soon. Use `names` to
+ * select members or clients, or `all` to renew every certificate.
  *
  * @returns one result per renewed certificate
- * @throws {UsageError} if there is no certificate of this name
- * @throws {ExternalError} if a CA has expired, or it or its key is missing; nothing was changed in this case
+ * @throws {UsageError} if one of `names` has no certificate
+ * @throws {ExternalError} before changing anything, if a CA has expired or its certificate or key is missing
  */
 export async function renewCertificates(
   cluster: Cluster,

@@ -99,8 +99,9 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
 }
 
 /**
- * Whether a CA rotation can reuse the new CAs that it created earlier. False if one of those CAs has expired, or if the
- * rotation has reached its last step and is now starting over at step 1.
+ * Whether the CAs that `rotation` created can be used for `step`, the next CA rotation step to write. False if:
+ * - one of those CAs has expired, or
+ * - `rotation` is at its final step and `step` is 1. That begins a separate rotation, which needs its own new CAs.
  */
 function canKeepNewCas(rotation: Rotation, step: RotationStep, { now }: Pki): boolean {
   const startsAgain = rotation.step === STEP.removeOld && step === STEP.trustBoth;

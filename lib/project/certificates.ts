@@ -18,10 +18,10 @@ import { otherClustersHint } from "./not-deployed";
 const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
 
 /**
- * Creates missing certificates in `pki/`, and reissues expired or invalid ones. Does nothing if the user provides the
- * certificates, or if an AWS cluster's folder is a partial copy without CA keys, as in CI.
+ * Creates missing certificates in `pki/`, reissues expired or invalid ones, and fixes the file mode of keys. Does
+ * nothing if the user provides the certificates.
  *
- * @returns the paths of the issued certificates, and of keys whose file mode was fixed; a dry run only lists them
+ * @returns the paths of the changed certificates and keys; in a dry run, of those that would change
  * @throws {ExternalError} if the key of a CA is needed, but missing
  */
 export async function ensureCertificates(
@@ -39,7 +39,8 @@ export async function ensureCertificates(
 
   const { ensurePki, previewPki } = await import("../pki/issue.js");
   const { validatePki } = await import("../pki/validate.js");
-  // In this case, Terraform's plan reports any missing file that it has to upload.
+  // An AWS cluster's `pki/` may be a partial copy without CA keys, as in CI. In this case, Terraform's plan reports any
+  // missing file that it has to upload.
   if (isWithoutCaKeys(cluster) && validatePki(cluster).some(({ kind }) => kind === "missing")) return [];
 
   const changes = dryRun ? previewPki(cluster) : await ensurePki(cluster, { signal });

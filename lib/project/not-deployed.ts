@@ -73,9 +73,11 @@ export function notDeployedError(cluster: Cluster, { stateName, resources }: Rem
 }
 
 /**
- * Returns error hints that list the project's other clusters, in case the user selected the wrong one.
+ * Returns lines for an error message that list the project's other clusters, in case the user selected the wrong one.
+ * Empty if there are no others.
  *
- * @param command the subcommand to suggest if the list includes the demo cluster of `npm run local`
+ * @param command the CLI subcommand that the user probably wants to run, e.g. `down`. A line may suggest running it on
+ * a different cluster.
  */
 export function otherClustersHint(selected: Cluster, command = "verify"): string[] {
   // Only the names of state files are checked, so these clusters may be stopped or destroyed.
@@ -90,6 +92,7 @@ export function otherClustersHint(selected: Cluster, command = "verify"): string
     .filter((label) => label !== labelOf(selected));
   if (others.length === 0) return [];
 
+  // Only the demo cluster of `npm run local` gets a complete command, because its definition file is known.
   const forDemo = quotedCommand(command, { cluster: DEMO.file, stack: undefined });
   // If that file is already selected, it no longer defines the demo.
   const isDemo =

@@ -99,8 +99,8 @@ function retiredCa(
 }
 
 /**
- * Returns evidence that the local `pki/` folder is out of date, or else undefined. The evidence is a deployed member's
- * certificate that is newer than the one in `pki/`, or is from a newer CA.
+ * Compares a member's deployed certificate with its copy in the local `pki/` folder. Returns a finding if the deployed
+ * one is newer or has a newer CA, which means that `pki/` is out of date.
  */
 function newerCertificate(
   { member, purpose, certificate, hasOtherCa = false }: DeployedCertificate,

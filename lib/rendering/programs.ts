@@ -18,8 +18,8 @@ import { pythonText, quoteValue } from "./quoting";
 import { programFile, renderTemplate, textFile, unitFile } from "./template";
 
 /**
- * A script or systemd unit that EC2 instances download from the cluster's S3 bucket, because user data is limited to
- * 16 KiB.
+ * A script, systemd unit or checksum list that EC2 instances download from the cluster's S3 bucket, because user data
+ * is limited to 16 KiB.
  */
 export interface Program extends MachineFile {
   readonly name: string;

@@ -32,8 +32,8 @@ export interface DeployedTarget {
   readonly route:
     ((outputs: ClusterOutputs, options: RouteOptions) => Promise<Tunnels | undefined>) | undefined;
   /**
-   * Runs `use` while holding the lock that keeps other commands from changing the cluster. Undefined for local and SSH
-   * clusters, because taking their locks needs more information than `outputs` has.
+   * Runs `use` while holding the cluster's lock, so that no other command changes the cluster. Undefined for local and
+   * SSH clusters, whose locks need the definition.
    */
   readonly withLock:
     | (<T>(outputs: ClusterOutputs, options: OpenOptions, io: Progress, use: () => Promise<T>) => Promise<T>)

@@ -102,7 +102,10 @@ export interface Deployment {
    * @throws {ExternalError} on AWS, if the cluster's bucket has not been deployed
    */
   backups(): BackupStore;
-  /** Reads the saved progress of the latest restore, finished or not; undefined if there is none. */
+  /**
+   * Reads the saved progress of the latest restore, finished or not; undefined if there is none. On AWS without the
+   * lock, an unreadable bucket gives a warning and undefined, too.
+   */
   readRestore(): Promise<Restore | undefined>;
   /**
    * Returns the action that cancels an interrupted restore and restarts the stopped members. Only AWS needs this
@@ -113,8 +116,9 @@ export interface Deployment {
    * Checks the prerequisites of a deploy or restore, such as the local CA files, without changing the cluster. Call
    * this before issuing certificates, because issuing would replace missing CAs with new ones.
    *
-   * @param isDryRun set by `restore --dry-run`. Over SSH, an etcd installation that cdktf-etcd does not manage is then
-   * a warning instead of an error, and the etcd release is downloaded to the local cache.
+   * @param isDryRun true for `restore --dry-run`. On the SSH target, a dry run:
+   * - warns instead of failing if a machine has an etcd installation that cdktf-etcd does not manage
+   * - also downloads the etcd release to the local cache
    * @throws {UsageError | ExternalError} if a check fails
    */
   preflight(isDryRun?: boolean): Promise<void>;
@@ -217,8 +221,8 @@ export interface Preparation {
   /** Returns a line for the user that describes a planned change to one member, such as a restart. */
   describe(step: Step): string;
   /**
-   * Returns the cluster's outputs, such as its endpoints, for the health check after the change. Returns undefined if
-   * the user must still deploy to complete the change.
+   * Returns the cluster's outputs, such as its endpoints, for the final health check of `up` or `roll`. Returns
+   * undefined if `roll` only removed members on AWS, because the user must then still deploy the stack.
    */
   outputs(): Promise<ClusterOutputs | undefined> | ClusterOutputs | undefined;
 }

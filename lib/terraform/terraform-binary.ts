@@ -5,7 +5,7 @@ import { findOnPath } from "../common/run-program";
 /**
  * Returns the program to run: `TERRAFORM_BINARY_NAME` if it is set, otherwise `terraform` or `tofu`.
  *
- * @throws {ExternalError} if neither Terraform nor OpenTofu is installed
+ * @throws {ExternalError} if the program is not found
  */
 export function terraformBinary(): string {
   const chosen = process.env["TERRAFORM_BINARY_NAME"];

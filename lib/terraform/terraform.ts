@@ -186,9 +186,10 @@ export class Terraform {
   }
 
   /**
-   * Runs a Terraform command, prints its progress, and collects its errors and planned changes.
+   * Runs a Terraform command and prints its progress. Returns its exit code, errors and planned changes.
    *
-   * @param awaited resource changes that Terraform is allowed to finish before a first Ctrl-C interrupts it
+   * @param awaited resource changes that should not be interrupted. After Ctrl-C, Terraform keeps running until they
+   * are complete, unless the user presses Ctrl-C again.
    */
   private async run(args: readonly string[], awaited: readonly PlannedChange[] = []): Promise<Result> {
     const { verbose, signal } = this.options;

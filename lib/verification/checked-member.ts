@@ -8,8 +8,8 @@ import { probeTls } from "./probes/tls-handshake";
 import type { Session } from "./session";
 
 /**
- * Creates the object through which all health checks share one member's responses. It requests the status and member
- * list immediately, and metrics and TLS handshakes on first use.
+ * Starts querying one member, and returns an object that caches its responses for all health checks. The status and
+ * member list are requested immediately. Metrics requests and TLS handshakes wait until a check needs them.
  */
 export function askMember(client: MemberClient, session: Session, options: ClusterConnection): CheckedMember {
   const { endpoint } = client;

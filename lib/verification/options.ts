@@ -118,7 +118,10 @@ export interface ExpectedMember {
   readonly peerUrls: readonly string[];
   /** The client URLs that etcd's member list should have for this member, in any order. @default - not compared */
   readonly clientUrls?: readonly string[] | undefined;
-  /** When the member's operating system was installed, as an ISO 8601 time. @default - not checked */
+  /**
+   * When the member's operating system was installed (ISO 8601). The check `os-image` warns if that was long ago.
+   * @default - its age is not checked
+   */
   readonly installedAt?: string | undefined;
 }
 

@@ -56,10 +56,10 @@ export async function verify(options: VerifyOptions): Promise<VerificationReport
 
 /**
  * Runs the given health checks once with clients that are already open, and returns the report. The data consistency
- * check runs last, because hashing would block the requests of the other checks.
+ * check runs last, because its hashing would block the requests of the other checks.
  *
- * @param isFinal called with the report so far, before the data consistency check. A caller that is going to retry
- * returns false to omit that expensive check.
+ * @param isFinal receives the report of all other checks, and returns whether to run the expensive data consistency
+ * check too. Return false if you are going to retry anyway.
  */
 export async function verifyOnce(
   session: Session,

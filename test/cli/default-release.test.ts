@@ -22,7 +22,7 @@ afterAll(() => cluster?.stop());
 /** Verifies the running member with the outputs of a definition, as if it had resolved to `release`. */
 function verify(definition: ClusterDefinition, release: string) {
   inEmptyFolder();
-  const members = cluster.expectation.members.map(({ name, endpoint, peerUrls = [] }) => ({
+  const members = cluster.expectation.members.map(({ name, endpoint, peerUrls }) => ({
     name,
     endpoint,
     peerUrl: peerUrls[0],

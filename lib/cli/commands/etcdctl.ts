@@ -43,8 +43,8 @@ ${ENDPOINTS_HELP}`,
 }
 
 /**
- * Throws if the arguments to pass on to etcdctl contain an option of cdktf-etcd, such as `--endpoints`. cdktf-etcd
- * would not apply the option there, so the command could silently run against the default cluster.
+ * Throws if a cdktf-etcd option comes after etcdctl's arguments, as in `cdktf-etcd etcdctl get foo --endpoints URL`.
+ * cdktf-etcd does not read options in that position, so the command could silently run against the default cluster.
  */
 function refuseLateOptions(args: readonly string[], { options }: CliCommand): void {
   for (const [index, arg] of args.entries()) {

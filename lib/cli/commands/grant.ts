@@ -98,10 +98,10 @@ async function grant(name: string | undefined, options: GrantOptions, signal: Ab
 }
 
 /**
- * Converts the options to a request to grant or revoke permissions.
+ * Parses the options of `cdktf-etcd grant` into a request to grant or revoke permissions of the user `name`.
  *
- * @returns undefined if permissions are only to be listed
- * @throws {UsageError} with all errors at once
+ * @returns undefined if the command should only list permissions
+ * @throws {UsageError} if the options are invalid; the error lists all problems
  */
 function parseGrantRequest(name: string | undefined, options: GrantOptions): GrantRequest | undefined {
   const { prefix: prefixes = [], allKeys, read = false, write = false, revoke } = options;

@@ -230,8 +230,8 @@ async function untilInterrupted(registration: Registration, signal: AbortSignal)
 }
 
 /**
- * Runs `command`, removes the service's registration from etcd, and returns the command's exit code. On a signal to
- * stop, it removes the registration at once, so that no new clients connect while the command shuts down.
+ * Runs `command` as a child process, deregisters the service from etcd when it exits, and returns its exit code. On a
+ * signal such as SIGTERM, deregisters at once, so that no new clients connect while the command shuts down.
  */
 async function whileRunning(
   command: readonly string[],

@@ -17,9 +17,11 @@ export interface SettingRow<V, I = V> {
 }
 
 /**
- * Defines one key of `etcd.settings` for the `SETTINGS` table. The comment above each call is its user documentation.
+ * Defines an etcd setting that users can set under `etcd.settings`, and returns its entry for the `SETTINGS` table. The
+ * doc comment on that entry becomes the setting's user documentation.
  *
- * @param names the setting's environment variable, or release-specific names from a helper like {@link variable}
+ * @param names the setting's environment variable, e.g. `ETCD_HEARTBEAT_INTERVAL`. If the name depends on the etcd
+ * release, build the names with a helper such as {@link variable}.
  */
 export function setting<V, I>(
   names: `ETCD_${string}` | EtcdName | readonly EtcdName[],

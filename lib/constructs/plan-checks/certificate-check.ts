@@ -109,9 +109,10 @@ export function addCertificateCheck(
 }
 
 /**
- * Adds Terraform locals that check whether the deployed members trust the project's current or previous CAs.
+ * Adds Terraform locals that compare the deployed members' CAs with those in the local `pki/` folder. The CAs from the
+ * previous step of a CA rotation also count as a match.
  *
- * @returns a Terraform expression that evaluates to the CA files' paths if the check fails, or else to `""`
+ * @returns a Terraform expression: `""` if the CAs match, or else the paths of the CA files, for an error message
  */
 function addCaComparison(scope: Construct, cluster: AwsCluster, deployedCaDigests: string): string {
   const { clientCa, peerCa, previousCasFile } = pkiLayout(cluster);
@@ -125,9 +126,10 @@ function addCaComparison(scope: Construct, cluster: AwsCluster, deployedCaDigest
 }
 
 /**
- * Adds locals that look for missing certificates, and for missing private keys that the deploy has to upload.
+ * Returns Terraform expressions that detect missing TLS files, and adds the locals that they use. Each expression
+ * evaluates to a file's path if that file is missing, or else to `""`.
  *
- * @returns Terraform expressions, each with the name of a file if it is missing, and an empty string otherwise
+ * @returns two lists: `missing` checks certificates, and `missingKeys` checks private keys that the deploy must upload
  */
 function addFileChecks(scope: Construct, cluster: AwsCluster, members: ReadonlyMap<string, Construct>) {
   const path = (file: string): string => hclString(`${projectFolder(scope)}/${file}`);

@@ -134,8 +134,8 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns postconditions that stop Terraform from accidentally deleting a member that was dropped from the cluster
-   * definition. They fail if its EC2 instance still has its data volume or termination protection.
+   * Returns postconditions that stop Terraform from deleting a member by accident. They fail if a member is no longer
+   * in the cluster definition, but its EC2 instance still has a data volume attached or termination protection on.
    * @see https://developer.hashicorp.com/terraform/language/meta-arguments/lifecycle#prevent_destroy
    */
   private removalConditions(): Postcondition[] {
@@ -157,8 +157,8 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns a precondition that stops Terraform from accidentally deleting a member whose EC2 instance was terminated.
-   * Such a member still counts toward the quorum, so it must be removed from etcd first.
+   * Returns a precondition that fails the Terraform plan if a member was deleted from the definition after its EC2
+   * instance was terminated. Such a member still counts toward the quorum, so it must be removed from etcd first.
    */
   private addTerminatedMemberCheck(): Precondition {
     const addLookup = (id: string, name: string, values: string[]): string => {

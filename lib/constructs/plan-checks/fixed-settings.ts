@@ -5,11 +5,11 @@ import { addLocal, hclString } from "../hcl-string";
 import { TerraformData } from "../terraform-data";
 
 /**
- * Fails plans that change an immutable setting of a deployed cluster: its name, region, VPC or the bucket's KMS key.
- * Returns the `terraform_data` resource that saves the original values.
+ * Adds a check that fails the Terraform plan if a deployed cluster's name, region, VPC or bucket KMS key has changed.
+ * Returns the `terraform_data` resource that records these values at the first deploy.
  *
- * @param uploads S3 objects that must be uploaded before the values are saved, so that a KMS key that does not work can
- * still be corrected
+ * @param uploads S3 objects that the returned resource depends on. If a wrong KMS key makes their upload fail, the key
+ * is not recorded, so the user can still correct it.
  */
 export function addFixedSettings(
   scope: Construct,

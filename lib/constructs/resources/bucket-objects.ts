@@ -131,8 +131,8 @@ export function addTlsObject(
 }
 
 /**
- * Whether a certificate's private key file is missing on this machine. `name` can be either file of the pair, e.g.
- * `peer.crt` or `peer.key`. A key that a dry run pretends to create counts as present.
+ * Whether a certificate's private key file is missing on this machine. In a dry run, false for a key that a real run
+ * would have created. `name` can be either the certificate or the key, e.g. `peer.crt` or `peer.key`.
  */
 export function lacksLocalKey(
   scope: Construct,

@@ -240,8 +240,8 @@ function encryptionOf({ aws }: AwsCluster) {
 }
 
 /**
- * Returns the tag `etcd-replaces`, whose value is the ID of the member's existing EC2 instance, or `none`. Terraform
- * conditions read the tag to detect a planned replacement: see {@link DeployedMembers.instanceIdOf}.
+ * Returns the tag `etcd-replaces`, with the ID of the member's current EC2 instance, or `none`. Terraform ignores
+ * changes to this tag, so a plan contains that ID only if it replaces the tagged instance or network interface.
  */
 function replacesTag({ deployed, member }: MemberInstanceProps) {
   return { [REPLACES_TAG]: `\${${deployed.instanceIdOf(member)}}` };

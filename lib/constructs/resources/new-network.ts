@@ -80,8 +80,8 @@ export class NewNetwork extends Construct implements Network {
   }
 
   /**
-   * Each subnet's last-created CIDR reservation. Use them in `dependsOn` to wait until all members' IP addresses are
-   * reserved.
+   * The CIDR reservations to put in `dependsOn` to wait until all members' IP addresses are reserved. The list has one
+   * per subnet: the one that Terraform creates last.
    */
   get reservations(): readonly Ec2SubnetCidrReservation[] {
     return [...this.subnets.values()].map(({ reservation }) => reservation);

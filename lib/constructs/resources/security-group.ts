@@ -65,8 +65,9 @@ export class SecurityGroup extends Construct {
     const rules = cidrs.flatMap((cidrIpv4) => this.addClientRules({ cidrIpv4 }));
     this.defaultRules = isDefault ? rules : undefined;
     this.node.addValidation({ validate: () => (this.defaultRules?.length === 0 ? [NO_CLIENTS] : []) });
-    for (const referencedSecurityGroupId of securityGroupIds)
+    for (const referencedSecurityGroupId of securityGroupIds) {
       this.addClientRules({ referencedSecurityGroupId });
+    }
 
     const scrapers = cluster.aws.metricsAccess;
     for (const cidrIpv4 of scrapers.cidrs) this.addScraper({ cidrIpv4 });

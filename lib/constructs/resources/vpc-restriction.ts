@@ -55,8 +55,8 @@ function addVpcOnlyPolicy(
 }
 
 /**
- * Selects an IAM policy only if the subnet is known to reach S3 through the cluster's gateway endpoint: returns
- * `[policy.json]` if so, and otherwise an empty list. For an existing subnet, adds a route table lookup to find out.
+ * Returns the IAM policy documents for the members in a subnet: the VPC-only `policy` if the subnet reaches S3 through
+ * the cluster's gateway endpoint, and otherwise none. For an existing subnet, adds a route table lookup to find out.
  */
 function addEndpointRouteLookup(
   scope: Construct,

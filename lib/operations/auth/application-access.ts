@@ -83,10 +83,14 @@ function warnIfGatewayIsOff(cluster: Cluster | undefined, { tls }: ClusterOutput
 }
 
 /**
- * Returns the paths and properties of the application's client certificate, which may not be issued yet.
+ * Returns the file paths and settings of an application's client certificate. The files need not exist yet.
  *
- * @throws {UsageError} if `client` or `user` is a reserved name such as `root`, if cdktf-etcd does not manage the CA,
- * or if the certificate lacks a required common name
+ * @param client the name of the certificate
+ * @param user the application's etcd user
+ * @throws {UsageError} in any of these cases:
+ * - `client` or `user` is a reserved name such as `root`, or `client` is not a valid name
+ * - cdktf-etcd does not manage the cluster's CA
+ * - the application is Kubernetes, which logs in by common name, and the certificate has none
  */
 function applicationLeaf(application: Application, client: string, user: string, deployed: ClusterOutputs) {
   const layout = pkiLayout(deployed);

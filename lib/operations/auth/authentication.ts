@@ -42,13 +42,16 @@ export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
 export const listUsers = (member: MemberClient) => member.call(({ auth }, call) => auth.userList(call));
 
 /**
- * Plans the changes that make etcd's authentication match the definition's `auth` setting, without applying them.
- * Requires that `auth` is set.
+ * Plans how to enable or disable etcd's authentication, as the cluster definition's `auth` setting demands. Changes
+ * nothing. `auth` must be set.
  *
- * @returns the plan: `missing` lists the users that need the role root, `switches` is true if authentication has to be
- * toggled, and `summary` has the lines to print
- * @throws {UsageError} if a user that would get the role root may belong to an application
- * @throws EndpointProblem
+ * @returns the plan, which includes:
+ * - `missing`: the users that still need the root role
+ * - `switches`: whether authentication has to be turned on or off
+ * - `summary`: the lines to print
+ * @throws {UsageError} if an application seems to use a user name that cdktf-etcd reserves, such as a member's name.
+ * That application would get the root role.
+ * @throws EndpointProblem if an etcd request fails
  */
 export async function planAuth(client: ClusterClient, cluster: Cluster, context: Progress, force = false) {
   const { signal, onLine } = context;
@@ -133,11 +136,11 @@ function conflictError(
 }
 
 /**
- * Enables or disables etcd authentication to match the definition's `auth`, which must be set. Before enabling it,
- * grants the role root to the users that cdktf-etcd manages, e.g. `operator`. Safe to repeat after an interruption.
+ * Enables or disables etcd authentication to match `cluster.auth`, which must be set. Before enabling it, grants the
+ * role root to cdktf-etcd's own users, e.g. `operator`. Safe to repeat after an interruption.
  *
- * @param force enable authentication despite a user name conflict, and throw only afterwards
- * @throws {UsageError} on a name conflict: a user that would get the role root may belong to an application
+ * @param force if true, authentication is enabled first, and the `UsageError` below is thrown only afterwards
+ * @throws {UsageError} if an application seems to be using the name of one of cdktf-etcd's own users
  * @throws {ExternalError} if the members reject a request
  */
 export function applyAuth(

@@ -19,12 +19,11 @@ import { gatewayAccess } from "../../verification/checks/gateway";
 import { openOptions } from "../options";
 
 /**
- * Issues client certificates without a common name. With authentication enabled, etcd's HTTP gateway rejects
- * certificates that have one.
+ * Issues certificates for clients of etcd's HTTP gateway. They have no common name, because the gateway rejects
+ * certificates with one when authentication is enabled.
  *
- * @throws {UsageError} if a name is invalid
- * @throws {ExternalError} if a member's gateway may be using the member's own certificate, which would give gateway
- * clients the member's permissions
+ * @throws {UsageError} if a name is invalid or reserved
+ * @throws {ExternalError} if it cannot confirm that each member has a separate certificate for its gateway
  */
 export async function issueWithoutCommonName(
   cluster: Cluster,
@@ -40,6 +39,7 @@ export async function issueWithoutCommonName(
 
   const { state } = await targetOf(cluster);
   await requireOutput(cluster, state, "--no-common-name has to check the running members");
+  // A gateway that uses the member's own certificate would give these clients the member's permissions.
   const unsafe = await unconfirmedMembers(cluster, options, io);
   if (unsafe.length > 0) {
     throw new ExternalError(

@@ -61,16 +61,19 @@ export interface GrantReport {
   readonly isAuthEnabled: boolean;
   readonly steps: readonly GrantStep[];
   readonly users: readonly { readonly user: string; readonly roles: readonly Role[] }[];
-  /** All etcd users who can write every key, even if the report is about a single user. */
+  /** All etcd users who can write all or nearly all keys, even if the report is about a single user. */
   readonly fullAccess: readonly FullAccess[];
 }
 
 /**
- * Grants or revokes an etcd user's permissions, through a role of the same name. A grant creates the role and the user
- * if they are missing. Returns the steps and the resulting permissions.
+ * Grants or revokes an etcd user's permissions, through a role named after the user. A grant creates the role and the
+ * user if they are missing. Returns the steps and the resulting permissions.
  *
- * @throws {UsageError} if a new user has no password in a cluster without TLS, or if a shared role or an existing
- * password could give the access to a different client
+ * @throws {UsageError} if a grant is refused for one of these reasons:
+ * - a new user could not log in, because it has no password and the cluster has no TLS
+ * - other users have the same role, so they would get the permissions too
+ * - the user already has a password, which an untrusted client may have set
+ * - the request sets a password for a user that was created without one, which etcd does not support
  * @throws {ExternalError} if a revocation finds neither the user nor its role
  * @throws EndpointProblem
  */
@@ -125,10 +128,10 @@ async function refuseSharedRole(member: MemberClient, role: string): Promise<voi
 }
 
 /**
- * Checks an existing etcd user's password status before the user is granted permissions.
- *
- * @throws {UsageError} if the request would add a password to a passwordless user, which etcd does not support
- * @throws {UsageError} if the grant is unsafe, because an unknown client may have set the current password
+ * Checks an existing etcd user before permissions are granted to it.
+ * @throws {UsageError} if the request adds a password to a user created without one, which etcd does not support
+ * @throws {UsageError} if the user has a password, which an untrusted client may have set. With authentication on, this
+ * only blocks granting `root`. With it off, this blocks any request that does not replace the password.
  */
 async function checkPassword(
   member: MemberClient,
@@ -229,9 +232,9 @@ export function grantOptionsFor(roles: readonly Role[]): string[] {
 export const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.key$/, ".password");
 
 /**
- * Returns the shell commands that create a user with a password.
+ * Returns shell commands that create an etcd user with a password, and grant it access.
  *
- * @param user.exists whether the user already exists, so that the commands must delete it first
+ * @param user.exists whether the user already exists; if so, the commands delete and recreate it
  * @param user.access options for `cdktf-etcd grant`, e.g. `--prefix /app/ --read`
  */
 export function passwordCommands(

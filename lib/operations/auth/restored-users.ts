@@ -33,9 +33,10 @@ const RESTART_WARNING =
 const FINISHED = "do not restore again: the data is restored, and authentication is enabled";
 
 /**
- * Warns about etcd users and roles that clients added or changed after a restore, before authentication was enabled.
+ * Warns about etcd users and roles that are new or changed compared with the restored backup. Any client could have
+ * made these changes between the restore and the moment when authentication was enabled.
  *
- * @returns an error if such a user has the role root
+ * @returns an error if a new or changed user has the `root` role; otherwise undefined
  */
 function reportChanges(
   backup: Authentication,

@@ -114,8 +114,8 @@ async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext)
 }
 
 /**
- * Enables or disables authentication to match the definition. Before enabling it, asks for confirmation of any etcd
- * users or permissions that the printed plan did not list.
+ * Enables or disables etcd authentication to match the definition. If new etcd users or permissions have appeared since
+ * the plan was printed, asks for confirmation before enabling it.
  *
  * @param shown the lines of the printed plan
  */

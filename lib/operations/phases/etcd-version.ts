@@ -18,9 +18,9 @@ export const etcdVersion: Phase = (survey, { options: { timeoutMs }, io }) => {
 };
 
 /**
- * Plans what must precede a change of etcd's minor version, such as a backup or enabling downgrade mode.
+ * Returns the preparations for a change of etcd's minor version, such as taking a backup or enabling downgrade mode.
  *
- * @returns undefined if nothing is needed, or the version cannot change now, e.g. because a machine is unreachable
+ * @returns undefined if none are needed, or if the version cannot change now, e.g. because a machine is unreachable
  */
 export const releaseChangeOf = ({ scope, clusterState }: Survey): ReleaseChange | undefined =>
   scope === "all" && !hasUnreachable(clusterState) ? planReleaseChange(clusterState) : undefined;

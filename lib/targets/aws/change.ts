@@ -80,10 +80,10 @@ export function prepareChange(
 }
 
 /**
- * Returns the tasks for a `roll` command that only removes members. The tasks stop the removed members' EC2 instances,
- * and then tell the user to run a deploy, which deletes the instances.
+ * Returns the tasks that `cdktf-etcd roll` runs for members that were deleted from the definition: stop their EC2
+ * instances, then tell the user to delete those instances by deploying the stack.
  *
- * @param hasOtherSteps whether changes to the remaining members need a second `roll` after that deploy
+ * @param hasOtherSteps whether other changes are pending too; if so, the user is also told to run `roll` again
  */
 function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation {
   const { leaving } = change.planned;

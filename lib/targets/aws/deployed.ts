@@ -29,12 +29,13 @@ export const isFromEtcd = ({ problem }: EndpointStatus): boolean =>
   problem === undefined || !(isOutOfReach(problem.kind) || [...BLOCKED, ...INSPECTED].includes(problem.kind));
 
 /**
- * Opens AWS Session Manager tunnels to the members if no member answers directly and `aws.sessionManager` is on. With
- * `isForced`, always opens the tunnels. The caller must close them.
+ * Opens AWS Session Manager tunnels to the members in either of these cases:
+ * - `isForced` is true
+ * - `aws.sessionManager` is on, and no member answers a direct connection
  *
- * @param isOptional whether a failure to open the tunnels is printed instead of thrown
- * @returns the tunnels; undefined if the caller should connect directly
- * @throws {ExternalError} if no tunnel can be opened, e.g. without the AWS CLI
+ * @param isOptional if true, a failure to open the tunnels only prints a warning
+ * @returns the tunnels, which the caller must close; undefined if the caller should connect directly
+ * @throws {ExternalError} if `isOptional` is false and no tunnel can be opened, e.g. without the AWS CLI
  */
 export async function route(
   outputs: ClusterOutputs,

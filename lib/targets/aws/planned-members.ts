@@ -117,8 +117,10 @@ function refuseDataLoss(ofCluster: Changes, isWanted: (name: string) => boolean)
 }
 
 /**
- * Finds a removed member's EBS volume attachment in a Terraform plan, or its network interface if the member has no EC2
- * instance. That resource blocks `cdktf deploy` until the member has left etcd: see {@link LeavingMember.guard}.
+ * Returns the Terraform plan's entry for the EBS volume attachment of the member `name`, which is being removed. If the
+ * member has no EC2 instance, returns the entry for its network interface.
+ *
+ * @see {@link LeavingMember.guard} for how this resource blocks `cdktf deploy` until the member has left etcd
  */
 function guardOf(name: string, ofCluster: Changes, all: Changes): Changes[number] | undefined {
   const ofMember = ofCluster.filter(({ change }) => memberOf(change.before) === name);

@@ -86,9 +86,9 @@ function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
  * Synthesizes the cluster's stack, and runs `terraform init`. A stack from the user's own CDKTF app is already
  * synthesized, and is only initialized.
  *
- * @param plannedFiles in a dry run, the certificates that a real run would have issued
- * @returns the stack, and the warnings of the synthesis
- * @throws {UsageError} if the user has selected a Terraform workspace
+ * @param plannedFiles certificate files to treat as existing in a dry run, because a real run would have created them
+ * @returns the stack, and any warnings from synthesizing it
+ * @throws {UsageError} if TF_WORKSPACE selects a non-default workspace for a stack that cdktf-etcd generates
  * @throws {ExternalError} if Terraform is missing, fails or was interrupted
  */
 export async function initStack(

@@ -20,7 +20,8 @@ interface SynthesizedStack {
  * Synthesizes the cluster's stack to a new folder, so that other deploys and `cdktf synth` cannot change the files
  * while Terraform runs.
  *
- * @param plannedFiles in a dry run, the certificates that a real run would have issued: see {@link PLANNED_FILES}
+ * @param plannedFiles certificate files that do not exist yet, because this is a dry run. The plan shows them as new
+ * instead of failing: see {@link PLANNED_FILES}.
  */
 export async function synthesizeRun(
   cluster: AwsCluster,

@@ -8,7 +8,7 @@ import { readRecord, readRecords } from "./process/record";
 
 /** The etcd binary and release that the members of an existing local cluster run, or ran last. */
 export interface CurrentEtcd {
-  /** The oldest release of the running members, or of all members if none is running. */
+  /** The oldest etcd release that a member runs. If all are stopped, the oldest that one of them ran last. */
   readonly release: string;
   /** Path of the etcd binary that the members run, or ran last. The file may no longer exist. */
   readonly etcd: string;

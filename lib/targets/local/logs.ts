@@ -40,7 +40,7 @@ export async function* readLog(
   }
 }
 
-/** Returns the byte offset at which the last `count` lines of a file begin. */
+/** Returns the byte offset at which the last `count` lines of a file begin, within its last `TAIL_BYTES`. */
 async function startOfLast(count: number, file: string): Promise<number> {
   const start = Math.max(0, statSync(file).size - TAIL_BYTES);
   const tail = await readBytes(file, start, TAIL_BYTES);

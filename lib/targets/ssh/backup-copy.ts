@@ -17,8 +17,8 @@ const RETRY = "`sudo systemctl start etcd-backup-copy`";
 const MAX_WAIT_MS = 2 * 3_600_000;
 
 /**
- * Reports if `etcd.backup.copyCommand`, which copies backups off the machines, has failed or has not run. Omits the
- * command's output, which may contain secrets.
+ * Returns the problems with `etcd.backup.copyCommand`, the user's command that copies backups off the machines: that it
+ * has failed or has not run. The messages omit the command's output, which may contain secrets.
  */
 export function copyProblems(machines: readonly Machine[]): BackupProblem[] {
   const problems = machines.flatMap((machine) => problemOf(machine) ?? []);

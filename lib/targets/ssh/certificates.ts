@@ -82,9 +82,10 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
 export type Pair = ReturnType<typeof changedPairs>[number];
 
 /**
- * Compares a member's certificate/key pairs in the local `pki/` with those on `host`, and returns the changed pairs.
+ * Returns the certificate/key pairs of member `name` that differ between the local `pki/` folder and its machine,
+ * `host`. A returned pair has `isUsable: true` if its local files are valid and all `members` trust its CA.
  *
- * @param members the members' machines. A pair gets `isUsable: false` unless they all trust its CA.
+ * @param members the machines of the cluster's members
  */
 export function changedPairs(fleet: Fleet, host: Host, name: string, members: readonly Host[]) {
   const layout = pkiLayout(fleet.cluster);
@@ -149,12 +150,12 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
 }
 
 /**
- * Returns a member's certificate and key pairs that were renewed in the local `pki/` folder, but are not installed on
- * its machine yet. A certificate counts as a renewal only if it has the same names as the installed one, and either has
- * the same lifetime or expires with its CA.
+ * Returns a member's certificates, with their keys, that were renewed in the local `pki/` folder but are not yet
+ * installed on its machine. Leaves out certificates that changed in other ways, e.g. that have different SANs.
  *
  * @throws {ExternalError} if SSH or sudo fails on the machine
- * @throws {ExternalError} if an installed certificate expires soon, and its replacement is not a valid renewal
+ * @throws {ExternalError} if an installed certificate expires soon, but its replacement in `pki/` is unusable, or has
+ * different names or a different lifetime
  */
 function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
   const { failure } = host;
@@ -165,6 +166,7 @@ function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
     const [ours] = isUsable ? certificatesIn(readFileSync(certFile)) : [];
     const [theirs] = certificatesIn(Buffer.from(fleet.installedOn(host).certificates[purpose]));
     if (theirs === undefined) return false;
+    // A renewal has the same names, and either has the same lifetime or expires with its CA.
     if (ours !== undefined && isRenewal(ours, theirs, caFile)) return true;
     if (!expiresSoon(theirs, new Date())) return false;
 

@@ -179,8 +179,9 @@ export class SshDeployment implements Deployment {
   }
 
   /**
-   * Returns the action for `down`, which stops the members or, with `deleteData`, uninstalls etcd and deletes its data.
-   * The action skips machines that it cannot use, and then throws an error that lists them.
+   * Prepares the `down` command, and returns a summary with a `run` function. `run` stops the members; with
+   * `deleteData`, it also uninstalls etcd and deletes its data. It skips unusable machines, e.g. unreachable ones, and
+   * at the end throws an error that lists them.
    */
   teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {
     const { fleet, machines } = this;
@@ -239,8 +240,10 @@ function describeCleanUp(fleet: Fleet, host: Host): string {
 }
 
 /**
- * Throws if etcd lists a member on a machine that `up` ignores, because the machine's entry in the saved machine list
- * may be forged ({@link Fleet.unconfirmed}). Otherwise, `up` would forget that machine without uninstalling etcd.
+ * Throws if an etcd member is on an untrusted machine ({@link Fleet.unconfirmed}): one that appears in too few copies
+ * of the cluster's saved machine list, so that its entry may be forged.
+ *
+ * The `up` command ignores untrusted machines. Without this check, it would forget them without uninstalling etcd.
  */
 function refuseUnconfirmedMembers({ unconfirmed }: Fleet, { listed }: ClusterState): void {
   const names = unconfirmed

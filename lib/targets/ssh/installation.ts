@@ -176,10 +176,12 @@ export class Installation {
   }
 
   /**
-   * Returns what is out of date on a machine, for {@link refresh} to update: `"certificates"` if any TLS file is,
-   * `"files"` if only other files or systemd units are, or undefined if nothing is.
+   * Returns what {@link refresh} needs to update on a machine:
+   * - `"certificates"` if a TLS file is out of date
+   * - `"files"` if only other files or systemd units are out of date
+   * - undefined if everything is up to date
    *
-   * @param planned in a dry run, the certificates that a real run would have issued; their files may not exist
+   * @param planned paths of certificates that are yet to be issued (in a dry run); these count as out of date
    */
   outdated(installed: Installed, planned: readonly string[] = []): "certificates" | "files" | undefined {
     if (this.hasPlannedCertificate(planned) || this.writeTls(installed).length > 0) return "certificates";

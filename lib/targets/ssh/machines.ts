@@ -173,8 +173,8 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * Returns an entry of etcd's member list with its name and client URL filled in, by finding the machine that has its
-   * peer URL. The entry is unchanged if there is no such machine, or the member has neither a name nor data yet.
+   * Returns an entry of etcd's member list with the name and client URL of the SSH machine at its peer URL. Returns the
+   * entry unchanged if no machine matches, or if the member has never started (it has no name and no data).
    */
   private identify(member: ListedMember): ListedMember {
     const [peerUrl = ""] = member.peerUrls;

@@ -132,9 +132,9 @@ function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isDryRun
 }
 
 /**
- * Returns extra advice for a preflight error about unreachable machines in these cases, and otherwise undefined:
- * - all machines are unreachable: see the recovery guide
- * - the cluster has reachable machines that the definition lacks: get the latest definition
+ * Returns extra advice for an error about unreachable machines, or undefined if neither of these cases applies:
+ * - If all machines are unreachable, it points to the recovery guide.
+ * - If the cluster has reachable machines that are not in the definition, it says that the definition may be outdated.
  */
 function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefined {
   const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);

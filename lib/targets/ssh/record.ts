@@ -69,7 +69,7 @@ const identitySchema = z.object({
  * copy, so that `up` can read it from any computer, even while etcd is down.
  */
 export const recordSchema = identitySchema.extend({
-  /** Counter that grows with each change to the saved cluster description; 0 if that is invalid or not saved yet. */
+  /** Version of this record, which each change raises by 1. It is 0 if the record is invalid or not yet saved. */
   serial: z.number().nonnegative(),
   /** The `etcd.dataDir` with which the cluster was deployed; undefined if it is not known. */
   dataDir: dataFolder.optional(),
@@ -101,10 +101,10 @@ export const emptyRecord = ({ name, id }: Pick<SshRecord, "name" | "id">): SshRe
 });
 
 /**
- * Parses `cdktf-etcd.json`, the file that lists a cluster's machines and members.
+ * Parses `cdktf-etcd.json`, the file that lists a cluster's machines and members. If the file is partly invalid,
+ * returns a record with only the cluster's name and ID, so that `up` can repair the file.
  *
- * @returns undefined if the cluster's name or ID is invalid. If a different field is invalid, only the name and ID are
- * kept, so that `up` can repair the file.
+ * @returns undefined if even the name or ID cannot be read
  */
 export function parseRecord(text = ""): SshRecord | undefined {
   const value = tryParseJson(text);
@@ -121,12 +121,14 @@ export interface ChosenRecord {
 }
 
 /**
- * Chooses which copy of the cluster's saved machine and member lists to trust, because a machine could forge its copy.
- * Takes the newest copy that this computer or most machines also have. If there is none, takes the oldest copy.
+ * Returns the most trustworthy copy of the cluster's record, the file that lists its machines and members. Each machine
+ * stores a copy, and a compromised machine could forge its own. Picks the newest copy that matches `local` or is on a
+ * majority of the machines. If there is none, picks the oldest.
  *
  * @param found the copies read from the machines
- * @param local this computer's copy, which is used if no machine has a valid copy
- * @param defined addresses of the machines that are known to belong to the cluster, e.g. from the definition
+ * @param local this computer's copy, which is also the fallback if no machine has a valid one
+ * @param defined addresses of machines that are known to belong to the cluster, e.g. from the definition. Any other
+ * machine is dropped from the returned record, unless `local` or most copies list it.
  */
 export function chooseRecord(
   found: readonly SshRecord[],

@@ -65,10 +65,11 @@ export const fullAccess: Check = {
 };
 
 /**
- * Returns warnings for etcd users that unexpectedly have full access, and for members that have no valid etcd user for
- * taking backups.
+ * Checks which etcd users have access to all keys. Returns warnings if:
+ * - an unexpected user has this access
+ * - the etcd user with which a member takes backups is missing or invalid
  *
- * @param found the users that have full access
+ * @param found the users that have access to all keys
  */
 async function reviewUsers(
   found: readonly FullAccess[],
@@ -110,8 +111,9 @@ function unexpectedUsers(others: readonly FullAccess[], expected: readonly strin
 }
 
 /**
- * Checks that the etcd users in `names` have the `root` role and no password, and returns those that fail the check.
- * Returns an empty list if authentication is disabled, because users have no effect then.
+ * Returns the etcd users in `names` that lack the `root` role or have a password. They are meant to be administrators
+ * that log in by certificate only. Returns an empty list if authentication is disabled, because users have no effect
+ * then.
  */
 async function invalidRootUsers(
   member: MemberClient,

@@ -131,10 +131,11 @@ export function checkReleases(running: readonly Running[], isPinned: boolean): F
 }
 
 /**
- * Warns if the members run different etcd releases. Returns a failure instead if they are more than one minor version
+ * Returns a warning if the members run different etcd releases, or a failure if they are more than one minor version
  * apart, which etcd does not support: https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/
  *
- * @param isPinned whether an exact release is expected, in which case the warning is left to the `release` check
+ * @param isPinned whether the user expects an exact release. If so, the warning is omitted, because a separate check
+ * reports members that run a different one.
  */
 function mixedReleases(running: readonly Running[], isPinned: boolean): Finding[] {
   const [oldest, newest] = [...running]

@@ -127,8 +127,8 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
  * Returns advice for repairing a cluster whose members have different data.
  *
  * @param hasMajority whether most members have the same data; `undefined` if that is unknown
- * @param toRoll the member to repair with the `roll` command. Set only if the database is too large for the `up`
- * command to find the corrupt member itself.
+ * @param toRoll the corrupt member's name, to suggest `cdktf-etcd roll NAME` instead of `cdktf-etcd up`. Pass it only
+ * if the database is too large for `up` to check for corruption.
  */
 export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string {
   // Without a definition, `up` and `restore` would change a different cluster.
@@ -144,10 +144,10 @@ export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string
 }
 
 /**
- * Returns the advice to restore a backup, for a cluster in which no majority has the same data.
+ * Returns the advice to restore a backup, for a corrupt cluster in which no majority of members has the same data.
  *
- * @param isCostly whether the database is too large to hash routinely. Backups then skip their consistency check, so
- * the advice warns that recent backups may be corrupt too.
+ * @param isCostly whether the database is so large that backups skip the corruption check. If so, the advice warns that
+ * recent backups may be corrupt too.
  */
 export const noMajorityRemedy = (isCostly: boolean): string =>
   isCostly

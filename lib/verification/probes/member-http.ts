@@ -51,10 +51,11 @@ export async function gatewayStatus(endpoint: Endpoint, options: HttpOptions): P
 }
 
 /**
- * Tests for a privilege escalation: whether etcd's HTTP gateway runs anonymous requests as the user named in the
- * member's certificate. The test works only if authentication is enabled.
+ * Whether etcd's HTTP gateway allows a privilege escalation. The gateway connects to etcd with the member's
+ * certificate, so a request without a user may run as the member's user.
+ * Call this only if authentication is enabled.
  *
- * @param options must contain a client certificate without a common name
+ * @param options must contain a client certificate without a common name, so that the test request is anonymous
  * @returns undefined if the test is inconclusive
  */
 export async function gatewayHasUser(endpoint: Endpoint, options: HttpOptions): Promise<boolean | undefined> {

@@ -99,7 +99,7 @@ interface PeerAnswers {
   readonly toForeign: TlsHandshake["answer"];
   /**
    * Whether the peer port accepted or refused our client certificate. `undefined` if this was not tested, for example
-   * because peers and clients share a CA.
+   * because peers and clients share a CA. `"undecided"` if the connection failed for a different reason.
    */
   readonly toClient: TlsHandshake["answer"] | undefined;
   readonly inTheClear: VersionReply;
@@ -139,9 +139,13 @@ export async function probePeerPort(
 }
 
 /**
- * Makes connections that a TLS peer port should refuse, and returns its response to each. Tries plain text, a
- * self-signed certificate and, if clients are known to have a separate CA, our client certificate. The attempts appear
- * in etcd's log. Never throws.
+ * Tests whether a member's TLS peer port rejects unauthorized connections. Returns the port's response to each of:
+ *
+ * - a plain-text request
+ * - a self-signed certificate
+ * - our client certificate, only if clients are known to have a different CA from peers
+ *
+ * The attempts appear in etcd's log. Never throws.
  */
 export async function tryAsPeer({ url, host }: PeerPort, options: ProbeOptions): Promise<PeerAnswers> {
   const { tlsContexts, callTimeoutMs } = options;

@@ -26,9 +26,9 @@ const pathsIn = (folder: string): Paths => [
 ];
 
 /**
- * Builds the comment lines of a generated configuration file that tell the user which TLS files to copy where.
+ * Builds comment lines for a generated configuration file, which tell the user where to copy the TLS files.
  *
- * @returns the lines as `comments`, and the destination path of each file to copy as `ca`, `cert` and `key`
+ * @returns `comments`, with lines like `# SOURCE -> DESTINATION`, and the destination paths `ca`, `cert` and `key`
  */
 function copyInstructions({ tls }: Configuration, paths: Paths, machines: string) {
   const sources = [tls?.caFile, tls?.certFile, tls?.keyFile];

@@ -90,20 +90,21 @@ export class BucketStore implements BackupStore {
   }
 
   /**
-   * Returns the file name of a backup in S3; undefined if its metadata cannot be read. Hourly backups are versions of
-   * one key, so their names come from the metadata that the upload script (`etcd-bucket put`) sets.
+   * Returns the file name of a backup in S3, normally the last part of its key. Hourly backups all share one versioned
+   * key, so their names are read from the object's metadata. Returns undefined if that metadata cannot be read.
    */
   private async nameOf(object: ObjectVersion): Promise<string | undefined> {
     if (object.key !== BACKUP_KEYS.hourly) return posix.basename(object.key);
     const metadata = await this.bucket.metadata(object);
     if (metadata === undefined) return undefined;
+    // The upload script (`etcd-bucket put`) sets this field.
     return metadata["name"] ?? "";
   }
 
   /**
-   * Warns that backups in S3 with unreadable metadata are being ignored, if there are any.
+   * Prints a warning if some backups in S3 are ignored because their metadata cannot be read.
    *
-   * @throws {ExternalError} if no other backup can be read either, which suggests expired AWS credentials
+   * @throws {ExternalError} if all backups are unreadable, which suggests expired AWS credentials
    */
   private async reportUnreadable(uploads: readonly NamedUpload[]): Promise<void> {
     const unreadable = uploads.filter(({ name }) => name === undefined);

@@ -47,10 +47,10 @@ export async function checkPorts(
 }
 
 /**
- * Checks that no other program has taken the plain HTTP client port of a local member that has died, e.g. in a reboot.
- * Commands could otherwise talk to the wrong cluster.
+ * Checks that no other program listens on the client port of a local member that has died, e.g. in a reboot. Commands
+ * could otherwise talk to the wrong cluster. Members that use TLS are not checked.
  *
- * @throws {ExternalError} if something listens at the plain HTTP endpoint of a member that has exited
+ * @throws {ExternalError} if such a port is in use
  */
 export async function refuseTakenEndpoints(stateDir: string): Promise<void> {
   for (const [name, state] of readRecords(stateDir)) {
