@@ -170,7 +170,7 @@ class Rollout {
    * has not been checked yet, e.g. because it was down earlier.
    *
    * @throws {ExternalError} if it finds new corruption
-   * @throws {StateChangedError} if the quorum is lost, and also after a successful comparison. This tells the caller to
+   * @throws {StateChangedError} if the quorum is lost, or after a successful comparison. This tells the caller to
    * plan again, because comparing can take minutes, and the cluster may have changed meanwhile.
    */
   private async compareLateMembers(step: Step, state: ClusterState): Promise<void> {

@@ -37,7 +37,9 @@ export function addFixedSettings(
   // ones from the plan.
   const postcondition = settings.flatMap(([key, value, reason]): Postcondition[] => {
     const deployed = `lookup(self.input, "${key}", ${hclString(value ?? "")})`;
-    const expect = (condition: string, undo = `set ${key}: \${${deployed}}`): Postcondition => ({
+    // Terraform evaluates a message even if its condition holds.
+    const setDeployed = `set ${key}: \${lookup(self.input, "${key}", "")}`;
+    const expect = (condition: string, undo = setDeployed): Postcondition => ({
       condition: `\${${condition}}`,
       errorMessage: `${key} cannot be changed in a deployed cluster: ${reason}. To keep the cluster, undo the change:\n\n  ${undo}\n\n\${${advice}}`,
     });
