@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { TARGETS, type Cluster } from "./cluster";
 import { HOST_KEY, SSH_HOST, SSH_USER } from "./definition";
+import { minorVersion } from "./etcd-release";
 import type { Immutable } from "./value-types";
 
 /** Schema of the Terraform output `etcd_cluster`, from which commands read what was deployed. */
@@ -9,13 +10,11 @@ const outputsSchema = z.object({
   schemaVersion: z.literal(2),
   name: z.string(),
   target: z.enum(TARGETS),
-  /** The etcd release to install. Absent for a local cluster without `etcd.release`. */
-  release: z.string().optional(),
   /**
-   * Whether the etcd release is cdktf-etcd's default rather than pinned by the user. If so, the `verify` command
-   * accepts any patch release of the same minor version.
+   * The etcd release that members must run. Without `etcd.release`, it is only the minor version, such as `3.6`,
+   * because an update of this package can change the default patch. A local cluster then has none.
    */
-  isDefaultRelease: z.boolean().optional(),
+  release: z.string().optional(),
   members: z.array(
     z.object({
       name: z.string(),
@@ -85,12 +84,12 @@ export const CLUSTER_OUTPUT = "etcd_cluster";
 
 /** Builds the value of the Terraform output `etcd_cluster`, which describes the cluster and its members. */
 export function outputsOf(cluster: Cluster, aws?: AwsOutputs): ClusterOutputs {
+  const { release, isDefaultRelease } = cluster.etcd;
   return {
     schemaVersion: 2,
     name: cluster.name,
     target: cluster.target,
-    ...(cluster.etcd.release === undefined ? {} : { release: cluster.etcd.release }),
-    ...(cluster.etcd.isDefaultRelease && { isDefaultRelease: true }),
+    ...(release === undefined ? {} : { release: isDefaultRelease ? minorVersion(release) : release }),
     members: cluster.members.map(({ name, peerUrl, clientUrl, address }, index) => {
       const { sshHost = address, hostKey } = cluster.target === "ssh" ? cluster.members[index]! : {};
       const ofAws = aws?.members.get(name);

@@ -2,7 +2,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { memberUsers } from "../changes/member-users";
 import type { Cluster, Target, TlsFiles } from "../cluster/cluster";
-import { minorVersion, RELEASE } from "../cluster/etcd-release";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
@@ -20,7 +19,7 @@ import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
  */
 export async function fromDeploy(options: EndpointOptions): Promise<Omit<ResolvedEndpoints, "user">> {
   const outputs = await deployedOutputs(options);
-  const { name, target, members, learners } = outputs;
+  const { name, target, members, learners, release } = outputs;
   const defined = await definitionOf(outputs, options);
   const tls = readClusterTls(options, outputs);
 
@@ -36,7 +35,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
           clientUrls: [endpoint],
           installedAt: aws?.installedAt,
         })),
-        release: expectedRelease(outputs),
+        release,
         learners,
         certificateRemedies: defined && certificateRemedies(defined, tls),
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
@@ -49,15 +48,6 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
     privateNetwork: TRAITS[target].hasPrivateNetwork,
     outputs,
   };
-}
-
-/**
- * Returns the etcd version that `verify` expects the members to run. If the definition pins no release, this is only
- * the minor version, e.g. `3.6`, because the default release changes with updates of this package.
- */
-function expectedRelease({ release, isDefaultRelease }: ClusterOutputs): string | undefined {
-  const isMinorOnly = isDefaultRelease === true && release !== undefined && RELEASE.test(release);
-  return isMinorOnly ? minorVersion(release) : release;
 }
 
 function startRemedy(target: Target, member: string): string {

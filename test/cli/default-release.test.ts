@@ -1,6 +1,7 @@
 /** `verify` after an update of this package has changed the default etcd release. */
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
+import type { Cluster } from "../../lib/cluster/cluster";
 import { defineCluster } from "../../lib/cluster/define";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { DEFAULT_RELEASE, minorVersion } from "../../lib/cluster/etcd-release";
@@ -28,7 +29,9 @@ function verify(definition: ClusterDefinition, release: string) {
     peerUrl: peerUrls[0],
     address: "127.0.0.1",
   }));
-  const outputs = { ...outputsOf(defineCluster(definition)), members, release };
+  const defined = defineCluster(definition);
+  const updated = { ...defined, etcd: { ...defined.etcd, release } } as Cluster;
+  const outputs = { ...outputsOf(updated), members };
   vi.stubEnv("CDKTF_ETCD_OUTPUTS", JSON.stringify(outputs));
   return cli("verify", "--checks", "release", "--call-timeout", "20s");
 }
