@@ -28,6 +28,7 @@ export function explainDenied(options: EndpointOptions, { tls, user }: Client): 
     (option) => option === undefined,
   );
 
+  // Without the role root, the operator could not list permissions either, so the remedy grants that role.
   if (name === OPERATOR && isOwnCertificate) {
     const commands = grantRootToOperator();
     return {
