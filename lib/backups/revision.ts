@@ -49,6 +49,7 @@ export async function chooseRevision(
   const ofLastRestore = last === undefined ? 0 : highestSeenBy(last, backups);
   const known = Math.max(presentRevision, ofLastRestore, snapshot.revision);
 
+  // The names are not trusted, because a member can store a file with any name.
   const limit = restoredRevision(known) + YEARS_OF_WRITES;
   const plausible = backups.filter(({ revision }) => revision <= limit);
   const ignored = backups.filter(({ revision }) => revision > limit);

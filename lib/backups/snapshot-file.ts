@@ -114,6 +114,7 @@ export function explainFileError(what: string, error: unknown): unknown {
 export function requireTemporarySpace(databaseBytes: number, backup?: Snapshot): void {
   const { bavail, bsize } = statfsSync(tmpdir());
   const { sizeBytes = 0 } = backup ?? {};
+  // The backup's space counts as free, because the backup is deleted before the current database is compressed.
   const freeBytes = bavail * bsize + sizeBytes;
   // The factor of two covers a file and its gzipped copy, even if the data does not compress.
   const neededBytes = 2 * Math.max(databaseBytes, sizeBytes) + OVERHEAD_BYTES;

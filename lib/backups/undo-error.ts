@@ -1,6 +1,9 @@
 import { ExternalError } from "../common/errors";
 
-/** Thrown if a restore cannot first back up the current data, e.g. for lack of disk space. */
+/**
+ * Thrown if a restore cannot first back up the current data, e.g. for lack of disk space. The restore has not replaced
+ * any data at that point.
+ */
 export class UndoError extends ExternalError {}
 
 /**

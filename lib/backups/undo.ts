@@ -134,6 +134,7 @@ interface FinalState {
  *
  * @param options.mayBeReplaced set to false if no member has switched to the restored data yet
  * @returns the restore's updated progress, and the error if the backup failed
+ * @throws only if the command is interrupted
  */
 export async function saveFinalState(
   { unsaved = [], ...record }: Restore,
@@ -257,6 +258,7 @@ export async function completeUndo(last: Restore, context: UndoContext): Promise
  * binaries, unless the backed-up data is from a newer minor version.
  */
 function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { tools }: UndoContext): string {
+  // After a restore to an older release, the replaced data is newer than the binaries.
   const known = [parseBackupName(undo ?? "")?.release, fileVersion];
   return known.find((version) => isNewerThanTools(version, tools)) ?? tools.release;
 }

@@ -27,7 +27,7 @@ export interface MemberEtcd {
 
 /** Options for finding or downloading an etcd binary. */
 export interface EtcdSearch {
-  /** The executable to find: etcd, etcdctl or etcdutl. */
+  /** The executable to find: etcd, etcdctl or etcdutl. It must be in the same folder as the etcd binary. */
   readonly program: EtcdProgram;
   /** The etcd release (`3.6.14`) or minor version (`3.6`) to find. @default - any supported release */
   readonly release: string | undefined;

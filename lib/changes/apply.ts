@@ -271,6 +271,7 @@ function nextSteps(
   { hasQuorum, mustRestartTogether }: ClusterState,
 ): readonly Step[] {
   const together = steps.filter(({ kind }) => ["create", "start", "restart"].includes(kind));
+  // Members that cannot form a quorum have no service to interrupt, and can only become healthy together.
   if (mustRestartTogether === true && together.length > 0) return together;
   const starts = steps.filter(({ kind }) => kind === "create" || kind === "start");
   return starts.length > 0 || !hasQuorum ? starts : steps.slice(0, 1);

@@ -127,6 +127,7 @@ export function leaderAndFollowers<T extends { readonly status: MemberStatus }>(
   // Group size counts first: a leader whose disk hangs still reports itself after it was replaced, and a member that
   // has formed its own cluster can have any term.
   const group = largestGroup(latestFirst, ({ status }) => status.leaderId);
+  // Lagging followers come last, because they may not have applied the latest change yet.
   const applied = ({ status }: T): number => Number(status.raftAppliedIndex ?? status.raftIndex);
   return group.sort(
     (a, b) => Number(b.status.isLeader) - Number(a.status.isLeader) || applied(b) - applied(a),

@@ -178,7 +178,10 @@ function reasonToSkip(
 const freePercent = ({ dbSizeBytes, dbSizeInUseBytes = 0 }: MemberStatus): number =>
   (100 * (dbSizeBytes - dbSizeInUseBytes)) / dbSizeBytes;
 
-/** Whether a member is worth defragmenting: at least 5% of its database is free, or the NOSPACE alarm is active. */
+/**
+ * Whether a member is worth defragmenting: at least 5% of its database is free, or the NOSPACE alarm is active. At the
+ * quota, even a little reclaimed space lets writes continue.
+ */
 const hasFreeSpace = (status: MemberStatus): boolean =>
   freePercent(status) >= MIN_FREE_PERCENT || status.alarms.some(({ type }) => type === "NOSPACE");
 

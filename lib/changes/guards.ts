@@ -174,6 +174,7 @@ function smallQuota({ state }: GuardContext): UsageError | undefined {
     const status = statuses?.find(({ memberId }) => memberId === id);
     // Free pages count toward the quota too.
     const sizeBytes = status?.dbSizeBytes ?? databaseBytes - PREALLOCATED_BYTES;
+    // Only a changed quota counts, so that a database that has filled its current quota does not block other changes.
     return id !== undefined && settings[QUOTA] !== text && sizeBytes >= quotaBytes;
   });
   if (tooLarge === undefined) return undefined;

@@ -73,6 +73,7 @@ export async function untilHealthy(
     // Waiting does not help, for example, if the user has no access.
     if (waitedMs > timeoutMs || failures.some(({ permanent }) => permanent)) {
       const remedies = failures.flatMap(({ id, kind, permanent, remedy }) => {
+        // The right repair for corrupt data depends on all members, and only some of them are checked here.
         if (kind === "different-data" || kind === "corrupt") return seeVerify();
         return id === "authentication" && permanent ? rootRoleRemedy() : (remedy ?? []);
       });

@@ -114,6 +114,7 @@ function peerEntry(decimalId: string, url: string): string {
 export async function send(client: ClusterClient, request: EtcdRequest, signal: AbortSignal): Promise<void> {
   await untilAccepted(request, signal, () =>
     ask(client, request.call).catch((error: unknown) => {
+      // An earlier attempt may have succeeded, although its response did not arrive in time.
       if (request.done === undefined || !isAbout(error, request.done)) throw error;
     }),
   );

@@ -269,6 +269,7 @@ async function untilOthersHealthy(name: string, context: StepContext): Promise<v
     machines.etcd.untilHealthy(others, { ...options, isRepair, onUnhealthy });
 
   const problem = `the other members are not healthy, so ${name} is not changed`;
+  // This wait keeps the step from making a second member unavailable.
   const [status] = await untilHealthy({ timeoutMs, problem });
   await requireCompared();
 

@@ -100,6 +100,7 @@ async function writableRanges(member: MemberClient, role: string): Promise<reado
  * (`!` to `~`). This counts as full access, because other keys are rare.
  */
 function coverAllKeys(ranges: readonly IPermission[]): boolean {
+  // etcd combines all permissions of a user, so testing each range by itself would not be enough.
   let end: Buffer = Buffer.from("!");
   for (const { key, range_end } of ranges.toSorted((a, b) => a.key.compare(b.key))) {
     if (key.compare(end) > 0) return false;

@@ -52,6 +52,7 @@ export function dataVolumeKey(member: Pick<Member, "name">): string {
 
 /** Returns the S3 key prefix of a client application's certificate and private key. */
 export function clientPrefix(name: string): string {
+  // Each application has its own prefix, so that it can be allowed to read only its own key.
   return `${KEY_FOLDERS.clients}${name}/`;
 }
 

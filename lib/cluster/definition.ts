@@ -68,6 +68,7 @@ const PLAIN_FOLDER = /^(?:\/\w[\w.-]*)+\/?$/;
  * shared parent folders like `/var/lib` itself.
  */
 const SYSTEM_FOLDER =
+  // The system uses these folders itself, empties them (`/run`), or hides them from etcd's service (`/home`).
   /^\/(?:(?:s?bin|boot|dev|etc|home|lib\d*|proc|root|run|sys|tmp|usr|var\/(?:cache|lock|run|tmp))(?:\/|$)|(?:media|mnt|opt|srv|var|var\/(?:backups|lib|local|log|opt))\/?$)/;
 
 export const dataFolder = text(

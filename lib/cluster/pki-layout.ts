@@ -75,6 +75,7 @@ export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
     targetFile: `${folder}/target`,
     clientCa: pair("client-ca"),
     peerCa: pair("peer-ca"),
+    // Terraform compares this file's digest, so it must be the exact bytes of both CA files, the client's first.
     previousCasFile: `${folder}/previous-cas.crt`,
     newCasFile: `${folder}/new-cas.crt`,
     newCaKeyFile: (plane) => `${folder}/new-${plane}-ca.key`,

@@ -19,6 +19,7 @@ export async function pollUntil(
 ): Promise<boolean> {
   const began = performance.now();
   while (!(await condition(performance.now() - began))) {
+    // The deadline is tested after the condition, so that a success during the last pause is not reported as a timeout.
     if (performance.now() - began >= timeoutMs) return false;
     await sleep(intervalMs, undefined, signal && { signal }).catch(() => undefined);
     signal?.throwIfAborted();

@@ -100,6 +100,7 @@ function reportReplacedVersion(scope: Construct): void {
 function isKnownToFail(constraint: string): boolean {
   const [, operator, major, minor, patch] = /^(=|~>)? *(\d+)\.(\d+)(\.\d+)?$/.exec(constraint.trim()) ?? [];
   if (Number(major) < 5) return true;
+  // `~> X.Y` allows all later minor versions, so Terraform can choose one that works.
   if (operator === "~>" && patch === undefined) return false;
   const broken = operator === "~>" ? WITHOUT_EMPTY_PLANS : [...WITHOUT_EMPTY_PLANS, CORRUPTS_REQUESTS];
   return (major === "5" && Number(minor) < 100) || broken.includes(`${major}.${minor}${patch ?? ".0"}`);

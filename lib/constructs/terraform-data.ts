@@ -43,7 +43,8 @@ export class TerraformData extends TerraformResource {
 
 /**
  * Returns a `triggers_replace` entry that reruns a provisioner when the definition's `auth` setting changes. Locally,
- * the provisioner applies the setting; on AWS, it reminds the user to run `cdktf-etcd roll`.
+ * the provisioner applies the setting; on AWS, it reminds the user to run `cdktf-etcd roll`. The trigger is needed
+ * because an edit of `auth` changes no other resource.
  */
 export const authTrigger = ({ auth }: { readonly auth?: boolean | undefined }): Record<string, string> =>
   auth === undefined ? {} : { auth: String(auth) };

@@ -11,8 +11,8 @@ import { emitSafely, Loop, type ReadyOptions } from "./loop";
 /** The locally cached service instances, and whether they are up to date. Empty and stale until etcd is first read. */
 export interface Snapshot extends Listing {
   /**
-   * Whether the cached service instances may be out of date. They become stale `callTimeoutMs` + 1 s after etcd last
-   * confirmed them.
+   * Whether the cached service instances may be out of date. They become stale `callTimeoutMs` + 1 s after an etcd
+   * member with a quorum last confirmed them.
    */
   readonly isStale: boolean;
   /** When etcd last confirmed the cached service instances, in Unix milliseconds; `undefined` if it never has. */
@@ -60,7 +60,7 @@ export class Discovery extends EventEmitter<DiscoveryEvents> {
 
   /**
    * The cached service instances, and whether they are stale. `snapshot.instances` stays the same array until a key
-   * changes, so `===` detects changes.
+   * changes, so `===` detects changes. The arrays of a snapshot are never modified.
    */
   get snapshot(): Snapshot {
     // The timer alone would not be enough, because it fires late if the process was suspended.

@@ -140,7 +140,8 @@ export class Feed {
 
     const { kvs, header } = list.value;
     this.progress = [];
-    // The differences reveal missed events or a restored cluster.
+    // At a revision that the watch has reached, the keys only differ from the cache if events were still pending, or if
+    // the cluster was restored and has passed that revision again.
     this.listener.found(this.table.replace(kvs.map(keyValueOf), revision || BigInt(header.revision)));
   }
 

@@ -34,7 +34,7 @@ const IGNORED = [
 const NODE_PTY = "@cdktf/node-pty-prebuilt-multiarch";
 /**
  * Name of a small npm package that makes an interrupted `cdktf deploy` wait for Terraform to exit. `init` copies it
- * from `templates/` into new CDKTF projects, as a replacement for {@link NODE_PTY}.
+ * from `templates/` into new CDKTF projects, as a replacement for {@link NODE_PTY}. Its index.js explains why.
  */
 const SHIM = "wait-for-terraform";
 

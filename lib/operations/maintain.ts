@@ -174,6 +174,7 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
     const skip = (summary: string): Result => ({ summary, isSkipped: true });
     const members = (await status(connection)).map((row) => row.status);
     if (!members.every((member) => member?.leaderId !== undefined)) {
+      // This is not a failure, because the verification task reports unhealthy members.
       return skip("not all members are healthy");
     }
 

@@ -67,7 +67,7 @@ export interface PkiWriteOptions extends PkiOptions {
 
 /**
  * Issues the missing or invalid certificates of the members and the operator, first creating the client and peer CAs if
- * there are none. Safe to rerun after an interruption, and to run concurrently.
+ * there are none. Existing CAs are never replaced. Safe to rerun after an interruption, and to run concurrently.
  *
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster
  * @throws {ExternalError} if a CA is incomplete, or its key is needed and missing; nothing was changed in this case

@@ -27,7 +27,10 @@ export interface LocalRecord {
 
 export const recordFile = (stateDir: string): string => resolve(stateDir, "cluster.json");
 
-/** Returns the path of `outputs.json`, which has a running local cluster's endpoints and other outputs. */
+/**
+ * Returns the path of `outputs.json`, which has a local cluster's endpoints and other outputs, in the same format as
+ * Terraform's output for a cluster on AWS. The file exists while the cluster is up.
+ */
 export const outputsFile = (stateDir: string): string => join(stateDir, "outputs.json");
 
 /** Reads a local cluster's saved state from `cluster.json`; undefined if the file is missing or invalid. */

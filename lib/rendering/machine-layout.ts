@@ -30,6 +30,7 @@ export const MACHINE = {
   dataVolumeIdFile: "/etc/etcd/data-volume",
   /** Stable symlink to the data volume's block device, whose own name can change at each boot. */
   dataVolumeLink: "/run/etcd/data-volume",
+  // The SSH target overrides these paths with those under `etcd.dataDir`.
   ...dataPaths(MOUNT_POINT),
   /** The unit that mounts the data volume. systemd derives this name from the mount point. */
   mountUnit: "var-lib-etcd.mount",

@@ -28,6 +28,7 @@ export const USER_DATA_LIMIT_BYTES = 16_384;
  * user data. They must also match user data from earlier cdktf-etcd versions, or safety checks are silently skipped.
  */
 export const USER_DATA_PATTERNS = {
+  // Each pattern must have exactly one capture group, which holds the value.
   peerScheme: "ETCD_INITIAL_ADVERTISE_PEER_URLS=(https?)://",
   release: "etcd-v([0-9.]+)-linux-",
   /** Regex that captures the etcd tarball's S3 key from EC2 user data. No match if etcd is downloaded from a URL. */

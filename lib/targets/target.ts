@@ -27,7 +27,8 @@ export interface DeploymentTarget {
   /**
    * Runs `use` with a {@link Deployment}, through which it can inspect or change the cluster.
    *
-   * @param mode `change` locks the cluster while `use` runs, even without a quorum; `read` takes no lock
+   * @param mode `change` locks the cluster while `use` runs, even without a quorum; `read` takes no lock, and leaves
+   * nothing behind
    * @throws {ExternalError} if another run has the lock
    */
   open<T>(
@@ -122,7 +123,10 @@ export interface Deployment {
    * @throws {UsageError | ExternalError} if a check fails
    */
   preflight(isDryRun?: boolean): Promise<void>;
-  /** Reads the cluster's current state, from which changes are planned. Read-only; call {@link preflight} first. */
+  /**
+   * Reads the cluster's current state, from which changes are planned. It changes nothing, and can be repeated. Call
+   * {@link preflight} first.
+   */
   survey(request: SurveyRequest): Promise<Survey>;
   /**
    * Returns the operations that a restore runs on the machines. Call {@link preflight} first.
@@ -186,7 +190,7 @@ export type Survey = Scope & {
   readonly databases: () => readonly string[];
   /**
    * Returns the actions to run before and after the member changes in `steps`, such as applying Terraform's plan and
-   * cleaning up.
+   * cleaning up. This call itself changes nothing.
    *
    * @param clusterState the observed state, including which members are corrupt and which must restart
    * @throws {UsageError | ExternalError} if this target cannot carry out the steps safely

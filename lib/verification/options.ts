@@ -31,7 +31,8 @@ export type ClusterConnection = ClusterEndpoints & {
   readonly tls?: TlsOptions | undefined;
   /**
    * Whether the cluster may be in a private network that this machine cannot reach. If so, the verdict is `unreachable`
-   * instead of `unhealthy` when no endpoint can be reached.
+   * instead of `unhealthy` when no endpoint can be reached. A server that is not etcd, such as a proxy for the whole
+   * network, then counts as unreachable. So does a peer port that accepts no connection within a second.
    * @default false
    */
   readonly privateNetwork?: boolean | undefined;

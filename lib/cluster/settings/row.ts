@@ -12,6 +12,7 @@ export interface SettingRow<V, I = V> {
   readonly ownDefault?: NoInfer<V>;
   /** The setting's default in local clusters. It overrides the general default, `ownDefault`. */
   readonly localDefault?: NoInfer<V>;
+  // The ranges must be sorted oldest first, and must not overlap: see `releasesThatKnow` and `nameFor` in index.ts.
   /** The environment variable or feature gate that sets this setting, with one entry per range of etcd releases. */
   readonly names: readonly EtcdName[];
 }

@@ -196,6 +196,7 @@ export function decryptStatement(
 function kmsConditions({ serviceNames }: Storage, objectArns: readonly string[]) {
   return [
     { test: "StringEquals", variable: "kms:ViaService", values: [...serviceNames] },
+    // S3 sends the object's ARN to KMS as the encryption context.
     { test: "StringLike", variable: "kms:EncryptionContext:aws:s3:arn", values: [...objectArns] },
   ];
 }

@@ -18,7 +18,7 @@ export interface MemberSubnet {
   readonly availabilityZone: string;
   /** Data sources that check that the subnet matches the definition. Resources in the subnet depend on them. */
   readonly checks: ITerraformDependable[];
-  /** Routing resources, e.g. the S3 endpoint, that must exist before an EC2 instance starts in the subnet. */
+  /** Routing resources, e.g. the S3 endpoint. Instances in the subnet depend on them, because they need S3 to boot. */
   readonly routes: ITerraformDependable[];
 }
 

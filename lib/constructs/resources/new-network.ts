@@ -142,6 +142,7 @@ export class NewNetwork extends Construct implements Network {
     { id: subnetId }: Subnet,
   ): Ec2SubnetCidrReservation {
     const { range, others } = memberAddresses(this.cluster, definition);
+    // A resource that already has an address in a reserved range keeps it.
     const props = { subnetId, reservationType: "explicit" };
     return new Ec2SubnetCidrReservation(this, id, {
       ...props,

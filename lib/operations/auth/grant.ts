@@ -130,8 +130,8 @@ async function refuseSharedRole(member: MemberClient, role: string): Promise<voi
 /**
  * Checks an existing etcd user before permissions are granted to it.
  * @throws {UsageError} if the request adds a password to a user created without one, which etcd does not support
- * @throws {UsageError} if the user has a password, which an untrusted client may have set. With authentication on, this
- * only blocks granting `root`. With it off, this blocks any request that does not replace the password.
+ * @throws {UsageError} if the user has a password. With authentication on, this only blocks granting `root`. With it
+ * off, the request must replace the password, because any client could have set it, and no login can test it.
  */
 async function checkPassword(
   member: MemberClient,

@@ -8,7 +8,7 @@ import type { Phase, PhaseWork } from "./phase";
 
 /**
  * Phase of `up` and `roll` that takes a backup before a risky change: if etcd's minor version changes, or if a running
- * member's data files have been deleted.
+ * member's data files have been deleted. Only a restore could undo such a change.
  */
 export const backupFirst: Phase = (survey, { backUp }) => {
   const { scope, machines, clusterState, steps } = survey;

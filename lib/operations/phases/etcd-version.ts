@@ -23,4 +23,5 @@ export const etcdVersion: Phase = (survey, { options: { timeoutMs }, io }) => {
  * @returns undefined if none are needed, or if the version cannot change now, e.g. because a machine is unreachable
  */
 export const releaseChangeOf = ({ scope, clusterState }: Survey): ReleaseChange | undefined =>
+  // Only a run that can restart all members changes the minor version.
   scope === "all" && !hasUnreachable(clusterState) ? planReleaseChange(clusterState) : undefined;

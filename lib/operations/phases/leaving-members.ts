@@ -20,6 +20,7 @@ export const leavingMembers: Phase = ({ scope, machines, leaving, users }, { opt
     // After the deploy, nothing has their names any more.
     if (users !== undefined) await machines.etcd.updateUsers(listed, { wanted: [], former: leaving });
   };
+  // This phase has no summary, because the plan already lists the removals among its steps.
   return { ...NO_WORK, run };
 };
 

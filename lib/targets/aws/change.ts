@@ -104,6 +104,7 @@ function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation 
 
 /** Stops the EC2 instances of removed members and detaches their data volumes, with a targeted Terraform apply. */
 async function stopRemoved({ terraform, planned, machines }: AwsChange): Promise<void> {
+  // Targeting the volume attachments is enough, because Terraform stops an instance before it detaches the volume.
   const targets = planned.leaving.flatMap(({ guard }) => guard ?? []);
   if (targets.length === 0) return;
 

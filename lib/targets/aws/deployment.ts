@@ -105,6 +105,7 @@ export class AwsDeployment implements Deployment {
       prepare: async (steps, clusterState) => {
         const preparation = await survey.prepare(steps, clusterState);
         const { infrastructure } = preparation;
+        // etcd is downloaded first, so that a failed download leaves the cluster unchanged.
         if (!dryRun) await this.fetchUploads(infrastructure.resources);
 
         const run = async (): Promise<void> => {

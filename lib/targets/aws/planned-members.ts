@@ -151,9 +151,11 @@ export function refuseExchange({ wanted, staying, leaving, instanceCount }: Plan
  */
 export function infrastructureChanges(changes: readonly PlannedChange[]): PlannedChange[] {
   return changes.filter(({ type, action, address }) => {
+    // Deleting the old etcd tarball only cleans up after an upgrade.
     if (action === "delete") return !address.includes("tarball_object");
     // A member's alarms get the ID of its new instance.
     if (action === "update") return type !== "aws_cloudwatch_metric_alarm";
+    // Creating these resources finishes an interrupted replacement.
     return !["aws_instance", "aws_volume_attachment"].includes(type);
   });
 }

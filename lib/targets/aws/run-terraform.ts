@@ -71,6 +71,7 @@ async function refuseUnmovedState(
  * deployed. Throws if its construct was renamed or moved, because a deploy would then destroy the cluster.
  */
 function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
+  // The names of the output and of all resources depend on the construct's path.
   const expected = outputs[stack!.output]?.value;
   const clusters = Object.values(outputs).map((output) => parseOutputs(output?.value));
   const isDeployed = clusters.some((cluster) => cluster?.name === name && cluster.aws?.region === aws.region);

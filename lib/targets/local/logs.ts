@@ -29,6 +29,7 @@ export async function* readLog(
     do {
       const now = statSync(file, { throwIfNoEntry: false });
       if (now === undefined) continue;
+      // Starting the member may rename the log to `FILE.1`, and create a new one.
       if (now.ino !== ino || now.size < start) [ino, start] = [now.ino, 0];
       for await (const chunk of createReadStream(file, { start }) as AsyncIterable<Buffer>) {
         start += chunk.length;

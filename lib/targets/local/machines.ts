@@ -202,6 +202,7 @@ export class LocalMachines implements Machines {
       // It leaves the cluster after this start.
       const last = dataReleaseOf(folder) ?? this.options.etcd;
       const text = readFileSync(folder.envFile, "utf8");
+      // The project may have been moved since the last start, which changes all paths in the env file.
       const oldFolder = projectFolderIn(parseEnvFile(text, folder.envFile));
       const env = text.replaceAll(`${oldFolder}/`, () => `${process.cwd()}/`);
       await startMember({ ...common, ...last, env, trust: "" });

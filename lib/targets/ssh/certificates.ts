@@ -47,6 +47,7 @@ function checkCas(
   if (withData.every(({ trust }) => trust === undefined || keepsTrust(trust, wanted))) return;
 
   const message = `${tls.pkiFolder} does not contain the CAs that the members use`;
+  // New CAs must come from an explicit `pki init`, not from running `up` in a checkout without `pki/`.
   if (allowDowntime && wanted !== "") {
     onLine(`warning: ${message}; all clients will need new certificates`);
     return;

@@ -227,6 +227,7 @@ export class Host {
   async hold(call: Call): Promise<Held> {
     const child = this.start([call]);
     const stderr = text(child.stderr);
+    // The shell function must end by calling `hold`, which reports `ready` and then reads the heartbeats.
     if ((await untilPrinted(child, new RegExp(`${TAG} ready`), this.signal)) === undefined) {
       throw child.exitCode === LOCKED
         ? new HostLockedError(this.label, lastLine(await stderr))

@@ -369,6 +369,7 @@ export class SshMachines implements Machines {
     const { onLine } = this.io;
     for (const { name, address } of lost.map(({ machine }) => machine)) {
       const isMember = members.some((member) => member.name === name);
+      // etcd cannot distinguish a member's old certificate from its new one, so the old key keeps the member's role.
       const role = isMember ? " (with authentication, the role root)" : "";
       onLine(
         `warning: the key of the old machine of ${name} (${address}) keeps its access${role} until its certificate expires`,

@@ -31,7 +31,7 @@ const ARCHITECTURES: Readonly<Record<string, Architecture>> = { x86_64: "amd64",
 /** Oldest supported systemd version: the first with `SystemCallFilter=@system-service`. */
 const OLDEST_SYSTEMD = 239;
 const MIB = 2 ** 20;
-/** Minimum free disk space for etcd's `data` (five WAL files and a small database) and `programs` (two releases). */
+/** Minimum free disk space for `data` (five WAL files of 64 MB and a small database) and `programs` (two releases). */
 const MIN_FREE_MIB = { data: 512, programs: 256 };
 /** Minimum memory: what a machine with 512 MiB reports after the kernel has reserved its share. */
 const MIN_MEMORY_MIB = 400;
@@ -139,6 +139,7 @@ function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isDryRun
 function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefined {
   const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);
   if (dead.length === wanted.length && running.length === 0) {
+    // The usual advice for a dead machine would create an empty cluster here.
     return "if a cluster has lost all machines, see docs/recovery.md#all-machines-are-lost";
   }
 
@@ -146,6 +147,7 @@ function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefin
     .filter(({ connection }) => connection.unreachableCause === undefined)
     .map(({ machine }) => machine.address);
   if (dead.length === 0 || others.length === 0) return undefined;
+  // With an outdated definition, the usual advice would remove the machine that has replaced the dead one.
   return `first get the latest definition: this one may be out of date, because the cluster also has ${joinAnd(others)}`;
 }
 

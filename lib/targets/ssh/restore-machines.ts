@@ -28,6 +28,7 @@ export class SshRestore implements RestoreMachines {
     private readonly machines: SshMachines,
     private readonly io: Progress,
   ) {
+    // The fleet forgets former machines when the restore is done, but one of them may have the last writes.
     this.hosts = fleet.hosts.filter(({ failure }) => failure === undefined);
   }
 

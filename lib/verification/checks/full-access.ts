@@ -30,7 +30,7 @@ const SKIP = "--skip full-access";
 
 /**
  * The etcd users that Kubernetes connects as. They need the root role, so their full access causes no warning unless
- * they have a password.
+ * they have a password. Without a password, only a certificate with the user's name can log in as that user.
  */
 const KUBERNETES_USERS = ["kube-apiserver", "k3s"];
 

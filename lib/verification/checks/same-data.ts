@@ -147,7 +147,7 @@ export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string
  * Returns the advice to restore a backup, for a corrupt cluster in which no majority of members has the same data.
  *
  * @param isCostly whether the database is so large that backups skip the corruption check. If so, the advice warns that
- * recent backups may be corrupt too.
+ * recent backups may be corrupt too. It omits `backup take`, which could save the damage as a regular backup.
  */
 export const noMajorityRemedy = (isCostly: boolean): string =>
   isCostly

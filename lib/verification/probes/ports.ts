@@ -162,6 +162,7 @@ export async function tryAsPeer({ url, host }: PeerPort, options: ProbeOptions):
 
 /** Whether peer ports should reject our client certificate: true if the peer CA is known and did not sign it. */
 function isForClientsOnly({ cert, peerCa }: TlsOptions = {}): boolean {
+  // If the peer CA is unknown, the same CA may sign both client and peer certificates.
   return (
     cert !== undefined && peerCa !== undefined && !isSignedByAny(certificatesIn(cert), certificatesIn(peerCa))
   );

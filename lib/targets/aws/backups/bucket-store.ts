@@ -113,6 +113,7 @@ export class BucketStore implements BackupStore {
 
     // Expired AWS credentials look the same (status 400), and must not make `restore` choose an older backup.
     const others = uploads.filter(({ name }) => name !== undefined);
+    // A new request for a version that was readable shows whether the credentials still work.
     if (!(await this.canReadAny(others))) {
       throw new ExternalError(`cannot read ${url} or any other backup: status 400 or 404`, {
         remedy: CHECK_CREDENTIALS,

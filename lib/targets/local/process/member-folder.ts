@@ -77,6 +77,7 @@ export function hasWal(folder: MemberFolder): boolean {
 
 /** Whether the member's log file contains etcd's "ready to serve client requests" message (server/embed/serve.go). */
 export const wasReady = ({ logFile }: MemberFolder): boolean =>
+  // etcd logs this message only after the member has joined a quorum.
   existsSync(logFile) && readFileSync(logFile).includes("ready to serve client requests");
 
 /**

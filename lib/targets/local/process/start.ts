@@ -130,6 +130,7 @@ async function startProcess(options: ProcessOptions): Promise<ProcessRecord> {
  * the initial corruption check in the returned variables, but not in the file.
  */
 function writeEnvironment({ folder, env, skipCorruptCheck }: ProcessOptions): Map<string, string> {
+  // The same text is written and parsed, so that etcd gets the variables that systemd would give it on a server.
   writeFileSync(folder.envFile, env, { mode: 0o600 });
   chmodSync(folder.envFile, 0o600);
   const variables = parseEnvFile(
