@@ -7,6 +7,7 @@ import { parse } from "yaml";
 import { readEnvFile } from "../../lib/rendering/parse-env-file";
 import { CliProject, STACK } from "../support/cli";
 import { stopAfterFailure } from "../support/stop-after-failure";
+import { HANG_MS } from "../support/timeouts";
 
 let project: CliProject;
 
@@ -96,6 +97,22 @@ describe("with auth: true", () => {
       const { code, output } = await project.run(withUser.split(" "), { env });
       expect(code, output).toBe(0);
     }
+  });
+
+  test("services register: advises --user for a certificate without a common name", async () => {
+    const file = "pki/e2e.local/clients/patroni";
+    const command = `services register web --endpoint web:80 --prefix /service/db/ --cert ${file}.crt --key ${file}.key`;
+    const registerUntil = async (line: string, expected: string, env = {}): Promise<void> => {
+      const running = project.start(line.split(" "), { env });
+      await expect.poll(() => running.output(), { timeout: HANG_MS }).toContain(expected);
+      running.child.kill();
+      await running.result;
+    };
+
+    await registerUntil(command, "without a common name needs --user");
+    await registerUntil(`${command} --user patroni`, "registered as /service/db/", {
+      ETCDCTL_PASSWORD: read("clients/patroni.password").trim(),
+    });
   });
 
   test("pki renew: keeps certificates without a common name", async () => {

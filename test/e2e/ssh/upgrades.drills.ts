@@ -22,6 +22,14 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
 
   const verifyOutput = async (): Promise<string> => (await lab.run("verify")).output.replaceAll(/\s+/g, " ");
 
+  test("verify: advises how to keep the members' release if the definition has a newer one", async () => {
+    await lab.define({ etcd: etcd36! });
+    expect(await verifyOutput()).toContain(`To keep ${etcd35!.release}, first set etcd.release to it.`);
+    await lab.define({ etcd: etcd35! });
+    expect(await up(lab)).not.toContain("restarting");
+    await lab.succeeds("verify");
+  });
+
   test("up: takes a backup, and upgrades one member at a time, as verify advises", async () => {
     await lab.define({ etcd: etcd36! });
     expect(await verifyOutput()).toContain(`Run \`cdktf-etcd up\` to install ${etcd36!.release}.`);
