@@ -142,7 +142,10 @@ export function describeChanges(
   return lines;
 }
 
-/** Returns a warning if the restore may lock the operator out, with the ways to regain access. */
+/**
+ * Returns a warning if the current etcd user may lose root access by restoring a backup, e.g. because the backup has a
+ * different password. The warning says how to regain access.
+ */
 export function describeLockout(
   present: Authentication | undefined,
   restored: Authentication,

@@ -123,16 +123,19 @@ export interface Restore {
   readonly liveUndo?: string | undefined;
   /** Whether the pre-restore backup is skipped (`--without-undo`). The old data directories are still kept. */
   readonly withoutUndo?: boolean | undefined;
-  /** The stopped members' database files that may contain writes missing from the pre-restore backup, newest first. */
+  /**
+   * The members' old database files that may have writes which are not backed up yet, newest first. They are needed to
+   * undo this restore.
+   */
   readonly unsaved?: readonly OldDatabase[] | undefined;
   /**
-   * Whether the pre-restore backup may lack the last writes, because members were killed or their databases are
-   * damaged. Those writes may then exist only in the old write-ahead logs.
+   * Whether undoing this restore may not bring back the cluster's last writes, because members were killed or had
+   * damaged databases. The old write-ahead logs may still have those writes.
    */
   readonly undoMayLackWrites?: boolean | undefined;
   /**
-   * Name of the backup that holds the data from before the first restore attempt. Set only if that attempt was
-   * interrupted, and this restore follows it, possibly after further interrupted attempts.
+   * Name of the backup that undoes an earlier, unfinished restore. Set only if that restore may have replaced some
+   * members' data. After several unfinished restores in a row, this is the backup from before the first.
    */
   readonly firstUndo?: string | undefined;
 }
@@ -159,10 +162,9 @@ export interface StoppedMember {
   readonly database: OldDatabase | undefined;
 }
 
-/**
- * Whether a stopped etcd shut down cleanly, was killed, or has no data. A leftover `member/wal/*.tmp` file shows a
- * kill, because etcd deletes that file on a clean shutdown (`filePipeline` in server/storage/wal).
- */
+// A leftover `member/wal/*.tmp` file shows a kill, because etcd deletes that file on a clean shutdown (`filePipeline`
+// in server/storage/wal).
+/** Whether a stopped etcd shut down cleanly, was killed, or has no data. */
 export type StopState = "clean" | "killed" | "no-data";
 
 /** Returns whether a stopped etcd shut down cleanly, was killed or has no data, from the file names in `member/wal`. */
@@ -211,8 +213,8 @@ export interface RestoreMachines {
   /** Returns the location of the data directories that a restore has moved aside, for use in messages. */
   oldDataOf(restore: Restore): string;
   /**
-   * Copies a member's pre-restore database to a new local file with mode 0600. Works both before and after the data
-   * directories are swapped.
+   * Copies the database that a member had before the restore to a new local file with mode 0600. Works even after the
+   * member has switched to the restored data.
    */
   copyOldDatabase(restore: Restore, database: OldDatabase, file: string): Promise<void>;
 }

@@ -6,20 +6,22 @@ import { AccessDeniedError } from "./take";
 import { hasUnsaved, undoAdvice, type UndoContext } from "./undo";
 
 /**
- * Returns a message if the backup to restore was probably chosen by mistake, or else undefined. There are two cases:
+ * Returns why the user has probably chosen the wrong backup to restore, e.g. "NAME is already restored". Returns
+ * undefined if the choice looks right.
  *
- * - The previous restore (`last`) has already restored this backup, and the cluster is up.
- * - The backup was taken automatically so that `last` can be undone, but it is missing the latest writes.
+ * @param last the previous restore
  */
 export async function findMistake(
   facts: BackupFacts,
   last: Restore,
   context: UndoContext,
 ): Promise<string | undefined> {
+  // A backup that was taken automatically, so that `last` can be undone, may be missing the latest writes.
   const incomplete = incompleteUndos(last).find((undo) => isSameBackup(undo, facts));
   if (incomplete !== undefined) return `${backupName(incomplete)} lacks the last writes before the restore`;
 
   if (last.phase !== "done" || !isSameBackup(last.backup, facts)) return undefined;
+  // Restoring the same backup again is a mistake if the cluster is up, and a needed recovery otherwise.
   return (await isServing(last, context)) ? `${backupName(last.backup)} is already restored` : undefined;
 }
 
@@ -34,21 +36,14 @@ export function mistakeError(mistake: string, last: Restore, context: UndoContex
   });
 }
 
-/**
- * Returns the backups that the previous restore took of the data it was replacing, but only those that lack the final
- * client writes.
- *
- * An interrupted restore may have printed such a backup's name, so a user might mistake it for a complete copy.
- */
+/** Returns the incomplete safety backups of the restore `last`: copies of the old data that lack its final writes. */
 function incompleteUndos(last: Restore): BackupFacts[] {
+  // An interrupted restore may have printed such a backup's name, so a user might mistake it for a complete copy.
   const names = [last.liveUndo, last.undo].filter((name) => name !== last.undo || hasUnsaved(last));
   return names.flatMap((name) => parseBackupName(name ?? "") ?? []);
 }
 
-/**
- * Whether the cluster is up after a restore: a member reports a quorum and at least the restored `revision`, or replies
- * "access denied". Used to decide whether restoring the same backup again is a mistake or a needed recovery.
- */
+/** Whether a restored cluster is up: a member has a quorum and the restored revision, or replies "access denied". */
 async function isServing({ revision }: Restore, { withClient, io }: UndoContext): Promise<boolean> {
   try {
     const members = await withClient((client) => io.sourceMembers(client));

@@ -5,10 +5,7 @@ import { checksumState, GZIP_SIZE_BYTES, isEndOfSnapshot } from "./checksum";
 import { futureWarnings, isInFuture, oldestFirst } from "./select";
 import { temporaryFile, withTemporaryFolder } from "./snapshot-file";
 
-/**
- * Size of the largest backup that the `verify` command downloads in full. Because `verify` may run every minute, it
- * checks only the end of a larger backup, and leaves the full test to the `maintain` command.
- */
+/** Size limit up to which `cdktf-etcd verify` downloads a whole backup to test its checksum. */
 const MAX_DOWNLOAD_BYTES = 2 ** 20;
 
 /**
@@ -28,6 +25,7 @@ export async function reportBackups(
 
   const state = await withTemporaryFolder(async (folder) => {
     const file = temporaryFile({ folder });
+    // `verify` may run every minute, so it checks only the end of a large backup. `maintain` does the full test.
     const isLarge = backup.sizeBytes > MAX_DOWNLOAD_BYTES;
     await store.download(backup, file, isLarge ? backup.sizeBytes - GZIP_SIZE_BYTES : 0);
     if (!isLarge) return checksumState(file, signal);

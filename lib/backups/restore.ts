@@ -281,9 +281,8 @@ async function reportPrevious(previous: Restore, context: Context): Promise<Rest
 }
 
 /**
- * Checks that a restore will not move etcd's revision backward, and returns `record` unchanged. Throws if the data
- * being replaced has already reached `record.revision`, the revision at which the restored cluster would start. The
- * user can then rerun the restore, which tries a higher revision.
+ * Throws unless the restored cluster would start at a higher etcd revision than the data that it replaces. Returns
+ * `record` unchanged.
  */
 function requireHigherRevision(record: Restore, databases: readonly OldDatabase[] = []): Restore {
   const undo = parseBackupName(record.undo ?? "");
@@ -292,6 +291,7 @@ function requireHigherRevision(record: Restore, databases: readonly OldDatabase[
 
   const { member, revision } = ahead;
   const message = `${member} is at revision ${revision}, which is higher than expected`;
+  // The revision must not move backward. The user can rerun the restore, which then tries a higher revision.
   if (canBeExceeded(revision)) throw new ExternalError(message);
   throw new ExternalError(message, {
     remedy: `this revision may be forged; before you restore again, make sure that ${member} is stopped, and move its data directory aside`,

@@ -39,17 +39,16 @@ export interface RestoreContext extends BackupContext, TimeLimit {
 
 export interface RestoredUsers {
   /**
-   * Checks the backup's etcd users before the restore, and prints which applications will lose access.
+   * Checks the etcd users in a backup before it is restored, and prints which applications will lose access.
    *
-   * With `auth: true`, cdktf-etcd reserves user names such as `operator`. Throws if a user in the backup has a reserved
-   * name but seems to belong to an application.
+   * @throws if an application's user seems to have a name that cdktf-etcd needs for `auth: true`, such as `operator`
    */
   review(snapshot: Snapshot, present?: Authentication): Promise<void>;
   /** Sets up authentication in the restored cluster if the definition has `auth: true`. */
   apply(): Promise<void>;
   /**
-   * Prints commands to run after the restore: for giving locked-out applications access again, and for deleting the
-   * etcd users of removed members.
+   * Prints commands that fix etcd's users after a restore has reverted them, e.g. to give an application its access
+   * back, or to delete the user of a removed member.
    */
   advise(): void;
 }

@@ -8,9 +8,9 @@ import type { RestoreContext, Review } from "./review";
  * The value is recommended in https://etcd.io/docs/v3.6/op-guide/recovery/.
  */
 const REVISION_GAP = 1_000_000_000;
-/** The number of revisions that three years of 10,000 writes per second create. Used as a safety margin. */
+/** Headroom for etcd's revision number: about how far it grows in three years of 10,000 writes per second. */
 const YEARS_OF_WRITES = 10 ** 12;
-/** Maximum number of backups to warn about for an implausibly high revision. There could be thousands. */
+/** Maximum number of warnings about backup file names with an implausibly high revision. There could be thousands. */
 const MAX_WARNINGS = 10;
 
 const leavesRoom = (revision: number): boolean => revision + YEARS_OF_WRITES <= MAX_REVISION;
@@ -68,9 +68,8 @@ export async function chooseRevision(
 }
 
 /**
- * Returns the highest etcd revision recorded for an earlier restore. It considers:
- * - the revision at which the restored cluster started
- * - the revisions that the cluster had just before that restore, except implausibly high ones, which may be forged
+ * Returns the highest etcd revision that the cluster had just before or just after a past restore. Implausibly high
+ * revisions from before that restore are ignored.
  */
 function highestSeenBy(restore: Restore, backups: readonly Backup[]): number {
   const undo = backups.filter((backup) => backupName(backup) === restore.undo);

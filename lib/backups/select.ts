@@ -6,7 +6,7 @@ import { DAY_MS } from "../common/time";
 import { backupName, type Backup, type BackupStore } from "./backup";
 
 export interface BackupQuery {
-  /** File name of the backup to select. @default - the latest backup of the kind `regular` */
+  /** File name of the backup to select. @default - the latest, ignoring special backups such as `before-restore` */
   readonly name?: string | undefined;
   /** Point in time after which backups are ignored. */
   readonly at?: Date | undefined;
@@ -38,8 +38,8 @@ export function futureWarnings(backups: readonly Backup[]): { message: string; r
 }
 
 /**
- * Returns the backup called `name`. Without `name`, returns the latest backup taken no later than the time `at`,
- * ignoring special kinds such as `"before-restore"`.
+ * Finds a backup by `name`. Without a name, returns the latest regular backup (not, e.g., a safety copy from before a
+ * restore) taken up to the time `at`.
  *
  * @throws {ExternalError} if no backup matches
  */

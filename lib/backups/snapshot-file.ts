@@ -197,7 +197,7 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
   return { ...snapshot, version: snapshot.version ?? (await storageVersion(file)) };
 }
 
-/** Removes the free pages of a snapshot. The file is moved, so only the returned snapshot can be used afterwards. */
+/** Shrinks a snapshot with `etcdutl defrag`, and returns it at a new path. The original path no longer exists. */
 export async function defragment({ file, label }: Snapshot, workspace: Workspace): Promise<Snapshot> {
   workspace.onStep?.(`defragmenting ${label}`);
   const dataDir = temporaryFile(workspace);

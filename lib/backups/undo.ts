@@ -30,14 +30,15 @@ export type UndoContext = RestoreContext & { readonly io: typeof UNDO_IO };
  */
 const READ_ERROR = /(i\/o|input\/output) error/i;
 
-/** Maximum attempts to reach a member for the pre-restore backup: 15 s in total with the default call timeout. */
+// With the default call timeout, the attempts take 15 s in total.
+/** How many times a restore tries to reach a member to back up the current data, if requests time out. */
 const STALL_ATTEMPTS = 3;
 
 export interface RunningState extends Pick<Restore, "undo"> {
   /** Names of the members whose data may be corrupt, and so must not be used for the pre-restore backup. */
   readonly corrupt: readonly string[];
   /**
-   * Whether the pre-restore backup came from a member with a quorum, and so has all writes committed until then.
+   * Whether the safety backup taken before a restore was up to date, because it came from a member with a quorum.
    *
    * @default false
    */
@@ -50,7 +51,10 @@ export const revisionOf = (undo: Restore["undo"]): number => parseBackupName(und
 /** Returns a database's revision for sorting. An unknown revision ranks highest, because it may be the newest. */
 const rankOf = ({ revision = Number.MAX_SAFE_INTEGER }: OldDatabase): number => revision;
 
-/** Returns the members' databases that may be newer than the pre-restore backup, newest first, except corrupt ones. */
+/**
+ * Returns the members' database files that may have newer writes than `undo`, the safety backup taken before a restore.
+ * Sorts them newest first, and omits those of corrupt members.
+ */
 export function newerThan({ undo, corrupt }: RunningState, databases: readonly OldDatabase[]): OldDatabase[] {
   return databases
     .filter((database) => !corrupt.includes(database.member) && rankOf(database) > revisionOf(undo))
@@ -70,8 +74,9 @@ export function undoError(cause: unknown): unknown {
     : error;
 }
 
-/** Whether an error is a member's timeout. `no-quorum` counts too, because a timed-out password login reports it. */
+/** Whether the error means that a request to an etcd member timed out. */
 const isTimeout = (error: unknown): boolean =>
+  // A timed-out password login is reported as `no-quorum`.
   error instanceof EndpointProblem && (error.kind === "timed-out" || error.kind === "no-quorum");
 
 /**
@@ -122,8 +127,8 @@ interface FinalState {
    */
   readonly record: Restore;
   /**
-   * The error, if a restore stopped the members and then failed to back up their final writes. A damaged database
-   * causes only a warning.
+   * Why backing up the stopped members' data, which a restore replaces, has failed. A damaged database does not count
+   * as a failure; it causes a warning.
    */
   readonly failure?: unknown;
 }
@@ -188,11 +193,10 @@ export async function saveFinalState(
 }
 
 /**
- * Takes the backups that follow a restore, and prints how to undo the restore. It backs up:
- * - the old data that the restore replaced, if that has writes that are not backed up yet
- * - the restored cluster
+ * After a restore, backs up the restored cluster, and prints how to undo the restore. If the replaced data has writes
+ * that are not backed up yet, backs it up first, unless `withoutUndo` is set.
  *
- * @returns the restore's progress record `done`, updated if the old data was backed up
+ * @returns `done`, updated with any new backup of the replaced data
  */
 export async function saveBothStates(done: Restore, context: UndoContext): Promise<Restore> {
   const { machines, io, signal, onLine } = context;
@@ -264,10 +268,9 @@ function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { too
 }
 
 /**
- * Returns message lines that tell the user how to undo a restore. If the backup taken before the restore lacks the
- * latest writes, the lines also say where to find those writes.
+ * Returns instructions for the user on how to get back the data that a restore has replaced, as lines of text.
  *
- * @param which the words that follow "to undo" in the message, e.g. `the previous restore`
+ * @param which what the text calls the restore, e.g. `the previous restore`
  */
 export function undoAdvice(record: Restore, context: UndoContext, which = "this"): string[] {
   const { undo, firstUndo, undoMayLackWrites = false } = record;
@@ -278,6 +281,7 @@ export function undoAdvice(record: Restore, context: UndoContext, which = "this"
       `no undo was saved; to undo ${which}, pass member/snap/db of the old data directories to --from: ${context.machines.oldDataOf(record)}`,
     );
   }
+  // If the backup taken before the restore lacks the latest writes, the user needs to know where to find them.
   lines.push(...laterWritesAdvice(record, context));
   if ((undo !== undefined || record.withoutUndo === true) && undoMayLackWrites) {
     lines.push(

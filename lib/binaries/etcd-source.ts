@@ -57,7 +57,7 @@ export interface FoundEtcd extends EtcdBinary {
   readonly detail: string;
 }
 
-/** Describes an etcd binary that was found. `source` names its origin for the user, e.g. `PATH`. */
+/** Builds the result of a search for an etcd binary, with a message like `etcd 3.6.14 from PATH: /usr/bin/etcd`. */
 export function foundEtcd(etcd: string, release: string, origin: EtcdOrigin, source: string): FoundEtcd {
   return { etcd, release, origin, detail: `etcd ${release} from ${source}: ${etcd}` };
 }

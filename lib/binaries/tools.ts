@@ -32,8 +32,8 @@ export async function findTools(
 }
 
 /**
- * Finds or downloads an `etcdutl` that suits the etcd binary `found`. Returns a copy of `found` with the tool's path
- * added. Before etcd 3.6, the tool may be `etcdctl`, which has the same snapshot commands.
+ * Finds or downloads `etcdutl` for the given etcd binary, and returns the paths of both. Before etcd 3.6, `etcdctl` may
+ * be used in place of `etcdutl`.
  */
 export async function withEtcdutl(
   found: FoundEtcd,

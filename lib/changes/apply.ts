@@ -36,9 +36,9 @@ interface StepLimits {
 }
 
 interface ApplyOptions extends StepLimits, TimeLimit {
-  /** Information kept from planning: which restarts the user requested, and what the data corruption check found. */
+  /** The members that the user asked to restart, and the results of checking the members' data for corruption. */
   readonly planned: Pick<ClusterState, "restart" | "corruption" | "compared" | "provenSound">;
-  /** Callback that runs before each step, or each group of steps that run together. */
+  /** Called before each change to a member, such as a restart. Changes that run in parallel share one call. */
   readonly beforeSteps?: (state: ClusterState) => Promise<void>;
 }
 
@@ -81,12 +81,12 @@ export async function applyChanges(
 /** Carries out the steps of one {@link applyChanges} call, such as restarts, and remembers which have finished. */
 class Rollout {
   private readonly done = new Map<string, Step>();
-  /** Names of the members whose requested restart is still to come. */
+  /** Names of the members that still have to be restarted, even if their configuration is unchanged. */
   private readonly restart: Set<string>;
   private corruption: ClusterState["corruption"];
   private compared: ClusterState["compared"];
   private provenSound: ClusterState["provenSound"];
-  /** Whether the members failed to elect a leader in time, e.g. because their certificate files were moved. */
+  /** Whether the wait for the members to elect a leader has timed out. */
   private cannotElect = false;
 
   constructor(
@@ -101,10 +101,7 @@ class Rollout {
     this.provenSound = options.planned.provenSound;
   }
 
-  /**
-   * Returns the current cluster state, including the pending restarts and any corruption found so far. As a side
-   * effect, it cancels an etcd downgrade that the definition no longer asks for.
-   */
+  /** Reads the members' current state. Also cancels an etcd downgrade that the definition no longer asks for. */
   async observe(): Promise<ClusterState> {
     const observed = await this.machines.observe();
     this.wait = { ...this.wait, timeoutMs: timeLimitMs(this.options, largestDatabaseBytes(observed)) };
@@ -118,6 +115,7 @@ class Rollout {
 
     if (observed.hasQuorum) this.cannotElect = false;
     const mustRestartTogether = observed.mustRestartTogether === true || this.cannotElect;
+    // The pending restarts and any corruption found so far carry over from earlier steps.
     const { restart, corruption, compared, provenSound } = this;
     return { restart, ...observed, corruption, compared, provenSound, mustRestartTogether };
   }
@@ -166,12 +164,10 @@ class Rollout {
   }
 
   /**
-   * Checks for corruption before a rollout step, by comparing the members' data hashes. Only does so if a running voter
-   * has not been checked yet, e.g. because it was down earlier.
+   * Compares the members' data hashes if a voting member missed the corruption check, e.g. because it was down.
    *
    * @throws {ExternalError} if it finds new corruption
-   * @throws {StateChangedError} if the quorum is lost, or after a successful comparison. This tells the caller to
-   * plan again, because comparing can take minutes, and the cluster may have changed meanwhile.
+   * @throws {StateChangedError} to make the caller plan again: after a successful comparison, or if the quorum is lost
    */
   private async compareLateMembers(step: Step, state: ClusterState): Promise<void> {
     // A restart keeps the data, so it needs no second comparison.
@@ -192,6 +188,7 @@ class Rollout {
     const corrupt = present.find(
       (voter) => isCorrupt(voter, findings) && !isCorrupt(voter, now) && !isLeaving(voter),
     );
+    // Comparing can take minutes, and the cluster may have changed meanwhile.
     if (corrupt === undefined) throw new StateChangedError();
 
     // The user has not agreed to a repair.
@@ -212,14 +209,15 @@ class Rollout {
   }
 
   /**
-   * Waits until the members elect a leader. Returns early if there is work that needs no leader, such as starting a
-   * stopped member.
+   * Waits until the members elect a leader, or until there is work that needs none, such as starting a stopped member.
    *
-   * A timeout normally throws. It is tolerated if `steps` includes a restart, because that may restore the quorum.
+   * @throws on a timeout, unless the planned `steps` include a member restart
    */
   async waitForLeader(steps: readonly Step[]): Promise<void> {
     this.wait.onLine("waiting until the members elect a leader");
+    // One possible cause is that the members' certificate files were moved.
     this.cannotElect = !(await this.untilLeaderOrWork());
+    // A restart may restore the quorum.
     if (this.cannotElect && !steps.some(({ kind }) => kind === "restart")) throw noQuorum();
   }
 
@@ -299,7 +297,7 @@ async function carryOutAll(steps: readonly Step[], options: StepContext): Promis
   throwCombined(errors, state);
 }
 
-/** Throws the errors of steps that ran together as one error, if there are any. */
+/** Throws one error for the failures of parallel operations on members. Does nothing if `errors` is empty. */
 function throwCombined(errors: readonly unknown[], { listed }: ClusterState): void {
   const [first, ...others] = errors;
   if (first === undefined) return;

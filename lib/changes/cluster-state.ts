@@ -78,7 +78,10 @@ export interface ClusterState {
   readonly restart?: ReadonlySet<string> | undefined;
   /** Corrupt members and alarms that a comparison of the data has found. @default - none is known */
   readonly corruption?: Corruption | undefined;
-  /** Names of the members that need no further check for corrupt data in this run. @default - none were checked */
+  /**
+   * Names of the members that the running command has already checked for data corruption, without finding any.
+   * @default - none were checked
+   */
   readonly compared?: readonly string[] | undefined;
   /**
    * Names of the members whose data hash matched the majority's, and that have not been restarted or changed since.
@@ -93,9 +96,9 @@ export interface ClusterState {
    * @default false
    */
   readonly mustRestartTogether?: boolean | undefined;
+  // `actual` lists these members as stopped and without data.
   /**
-   * Members whose machines cannot be reached. Their real state is unknown, so no changes are planned for them, and
-   * `actual` lists them as stopped and without data.
+   * Members whose machines cannot be reached. Their state is unknown, so no changes are planned for them.
    *
    * @default - none
    */

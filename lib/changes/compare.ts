@@ -27,10 +27,9 @@ export type StepKind = "create" | "start" | "replace" | "disarm" | "add" | "rest
 /** One planned action on one member, such as adding, restarting or removing it. */
 export interface Step {
   readonly kind: StepKind;
-  /**
-   * Name of the member that this step changes, or its peer URL if the step removes an unnamed, never-started member. A
-   * step that disarms etcd's CORRUPT alarm has the fixed label `"alarm CORRUPT"` instead.
-   */
+  // For the removal of a member that never started, and so has no name, this is its peer URL. For the step that disarms
+  // etcd's CORRUPT alarm, it is "alarm CORRUPT".
+  /** What this step acts on: normally a member's name, such as `etcd-1`. */
   readonly member: string;
   /** Why the step is needed, as shown to the user. */
   readonly reason: string;
@@ -60,8 +59,8 @@ function stepsForWanted(state: ClusterState): PlannedStep[] {
 }
 
 /**
- * Returns the step that starts a member of a new cluster. Undefined if the member already runs with the correct
- * `ETCD_INITIAL_CLUSTER`.
+ * Plans the first start of a member of a new cluster. Returns undefined if the member is already running with the
+ * correct `ETCD_INITIAL_CLUSTER`.
  */
 function createStep({ name }: WantedMember, { wanted, actual }: ClusterState): Step | undefined {
   const machine = findByName(actual, name);
@@ -177,9 +176,10 @@ const STAGES = [
   "remove",
 ] as const;
 
-/** Returns a comparator that sorts steps into the safe order of `STAGES`. Within a stage, the leader's step is last. */
+/** Returns a comparator that sorts planned member changes into a safe order, e.g. repairs before additions. */
 function bySafeOrder(state: ClusterState): (a: PlannedStep, b: PlannedStep) => number {
   const rank = (step: Step): number => STAGES.indexOf(stageOf(step, state));
+  // Within a stage, the leader's step is last.
   return (a, b) => rank(a) - rank(b) || Number(a.isLeader) - Number(b.isLeader);
 }
 

@@ -14,8 +14,8 @@ import type { EtcdApi } from "./etcd-api";
 export type DataFindings = Pick<ClusterState, "corruption" | "compared" | "provenSound">;
 
 /**
- * Whether a step must be preceded by a check for corrupt data. True for adding, replacing or removing a member, because
- * that copies or discards data, and for disarming the CORRUPT alarm.
+ * Whether a planned change is unsafe until the members' data has been checked for corruption. True for adding,
+ * replacing or removing a member, which copies or discards data, and for disarming the CORRUPT alarm.
  */
 const choosesData = ({ kind }: Step): boolean => !["create", "start", "restart"].includes(kind);
 
@@ -25,12 +25,10 @@ export const presentVoters = (state: ClusterState): ListedMember[] =>
   );
 
 /**
- * Compares the running members' data hashes, and returns which members were checked and which are corrupt. Hashing is
- * expensive, so callers reuse the result.
+ * Compares the running members' data hashes, and returns which members were checked and which are corrupt.
  *
- * @returns an empty object if there is no quorum, or if the database is large and `evenIfLarge` is not set
- * @throws {ExternalError} if it is unclear which members have intact data, and that makes a planned change unsafe. For
- * example, removing a member could discard the only intact copy.
+ * @returns `{}` if there is no quorum, or if the database is large and `evenIfLarge` is not set
+ * @throws {ExternalError} if the comparison is inconclusive, and a planned change could lose the only intact data
  */
 export async function inspectData(
   state: ClusterState,
@@ -42,6 +40,7 @@ export async function inspectData(
   const present = state.listed.filter(({ name, clientUrls }) => clientUrls.length > 0 && !isDown(name));
   if (!state.hasQuorum || present.length === 0) return {};
 
+  // Hashing is expensive, so callers reuse this function's result.
   const comparison = await etcd.compareData(present, { evenIfLarge });
   if (!evenIfLarge && isCostlyToHash(comparison.members)) return {};
 

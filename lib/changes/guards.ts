@@ -106,8 +106,8 @@ function joinDuringDowngrade({ state, steps }: GuardContext): UsageError | undef
 }
 
 /**
- * Guards the rollback of an unfinished etcd upgrade: returns an error if the plan removes or replaces the last member
- * that still has the old version. Without that member, etcd would finish the upgrade, and the rollback would fail.
+ * Returns an error if the user rolls back a half-finished etcd upgrade while removing or replacing the last member that
+ * has the old version.
  */
 function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undefined {
   const to = wantedReleaseIn(state);
@@ -121,6 +121,7 @@ function removalOfOldRelease({ state, steps }: GuardContext): UsageError | undef
   const from = releases.findLast(isNewer);
   if (from === undefined || releases.every(isNewer) || !kept.every(isNewer)) return undefined;
 
+  // Without that member, etcd would finish the upgrade, and the rollback would fail.
   return new UsageError(
     `the cluster cannot return to etcd ${to} while the last member with that version leaves`,
     {

@@ -5,10 +5,8 @@ import { ExternalError } from "../common/errors";
 import type { HealthOptions } from "./health";
 import { decimal } from "./membership";
 
-/**
- * Timeout for the members to follow the new leader after a leadership transfer. It is just long enough for a few
- * retries, because a member that cannot reach the new leader serves no clients meanwhile.
- */
+// Just long enough for a few retries, because a member that cannot reach the new leader serves no clients meanwhile.
+/** How long to wait for the members to follow the new leader after a leadership transfer. */
 const HANDOVER_TIMEOUT_MS = 15_000;
 /**
  * Advice for when members cannot reach the new leader after a leadership transfer. The 2 minutes are Linux's longest

@@ -69,7 +69,10 @@ function messageIn(entry: Record<string, unknown> | undefined): string | undefin
   return `${String(msg)}: ${cause}`;
 }
 
-/** Parses a line of etcd's log, in JSON or console format, into its fields; undefined if it is in neither format. */
+/**
+ * Parses a line of etcd's log. Returns all fields of a JSON line, `level`, `msg` and `error` of a line in console
+ * format, and undefined for any other line.
+ */
 function parseEntry(line: string): Record<string, unknown> | undefined {
   const [, level, rest] = /^\S+\t([a-z]+)\t(.+)$/.exec(line) ?? [];
   if (rest === undefined) return parseJson(line);

@@ -34,14 +34,18 @@ export interface Machines {
   observe(): Promise<ClusterState>;
   /** Saves etcd's member list, so that it is known even without a quorum. A no-op on AWS: Terraform's state has it. */
   save(listed: ClusterState["listed"]): Promise<void> | void;
-  /** Starts a member, with its data if it has any. Resolves when etcd responds to the other members. */
+  /**
+   * Starts or restarts a member, with its data if it has any, and waits until it responds. On AWS, this may replace its
+   * EC2 instance.
+   */
   start(step: Step, options: StartOptions): Promise<void>;
   /**
    * Stops a member of a local cluster. A no-op over SSH and on AWS, where stopping is part of the restart or removal
    * that follows.
    */
   stop(memberName: string): Promise<void> | void;
-  /** Moves a member's data directory aside, e.g. after its removal. On AWS, its next EC2 instance does this instead. */
+  // On AWS, the next EC2 instance of a removed member does this instead.
+  /** Renames a member's data directory, so that etcd no longer uses it. Does nothing on AWS. */
   setDataAside(memberName: string): Promise<void> | void;
   /**
    * Waits until a new member has added itself to the cluster as a learner. Only implemented on AWS, where members join

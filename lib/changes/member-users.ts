@@ -48,8 +48,10 @@ export function managedUsers(cluster: Cluster): string[] {
 }
 
 /**
- * Returns signs that an application uses the etcd user `name`, e.g. `["etcd-0 has a password"]`, or an empty list.
- * `name` is one that cdktf-etcd reserves for itself: `root`, `operator` or a member's name.
+ * Checks whether an etcd user name that cdktf-etcd needs (`root`, `operator` or a member's name) seems to be taken by
+ * an application.
+ *
+ * @returns the evidence, e.g. `["etcd-0 has a password"]`; empty if there is none
  */
 export function conflictOf(name: string, roles: readonly string[], withPassword: boolean): string[] {
   if (withPassword) return [`${name} has a password`];
@@ -57,7 +59,7 @@ export function conflictOf(name: string, roles: readonly string[], withPassword:
   return isMember && roles.some((role) => role !== ROOT) ? [`${name} has other roles than root`] : [];
 }
 
-/** The etcd users with which members log in: the names that should exist, and the names to delete. */
+/** The etcd users that the members' machines log in as, e.g. for backups: which should exist, and which to delete. */
 export interface MemberUsers {
   readonly wanted: readonly string[];
   /** Names of the etcd users to delete, because their members have left the cluster. */

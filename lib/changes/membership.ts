@@ -34,7 +34,11 @@ export interface EtcdRequest {
    * Pattern for etcd errors that mean "already done" and so count as success, e.g. `member not found` for a removal.
    */
   readonly done?: RegExp;
-  /** How long to retry while etcd rejects the request because a learner is not yet in sync with the leader. */
+  /**
+   * How long to retry while etcd rejects the request because a learner is not yet in sync with the leader.
+   *
+   * @default 0
+   */
   readonly catchUpMs?: number;
   /** Called before each retry of a failed etcd request. It can throw to stop the retries. */
   readonly onWait?: () => Promise<void>;

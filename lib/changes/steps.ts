@@ -1,4 +1,7 @@
-/** How each kind of step is carried out. A run can be killed between any two calls. */
+/**
+ * Carries out the steps of a cluster change, such as adding a member. The command can be killed at any point, so each
+ * step must be safe to run again.
+ */
 import type { ListedMember } from "../client/member-status";
 import { failureTolerance, initialCluster, quorum } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
@@ -60,9 +63,8 @@ export function carryOut(step: Step, context: StepContext): Promise<void> {
 }
 
 /**
- * Cleans up after a failed first deploy. If a member that is about to be created already has data from a different
- * `--initial-cluster`, stops it and moves that data aside. Call this for all new members before starting any of them,
- * because the old data belongs to a different cluster.
+ * Stops a new member and moves its data aside, if a failed first deploy started it with a different
+ * `--initial-cluster`. That data belongs to a different cluster, so call this before starting any new member.
  */
 export async function discardFirstAttempt(
   { kind, member }: Step,
@@ -116,18 +118,16 @@ export async function setDamagedDataAside(
   await machines.setDataAside(name);
 }
 
-/**
- * Whether an earlier hash comparison has shown that `members` have the same data. Always false in a cluster with mixed
- * etcd releases, whose hashes may differ for the same data.
- */
+/** Whether `members` are already known to have the same data, from a comparison of their hashes in this run. */
 const areKnownToAgree = (
   members: readonly ListedMember[],
   { compared = [], statuses = [] }: ClusterState,
 ): boolean =>
   members.every(({ name }) => compared.includes(name)) &&
+  // A comparison across etcd releases proves nothing, because their hashes may differ for the same data.
   statuses.every(({ version }) => version === statuses[0]!.version);
 
-/** Checks that a quorum of members has identical data, not counting the member `name`, and throws otherwise. */
+/** Compares the data hashes of the members other than `name`, and throws unless a quorum has the same hash. */
 async function requireSameData(name: string, machines: Machines): Promise<void> {
   const others = othersThan(name, (await machines.observe()).listed);
   const { differ, majority, members } = await machines.etcd.compareData(others, { evenIfLarge: true });
@@ -245,12 +245,13 @@ async function refuseUnstartedVoter(memberName: string, context: StepContext): P
 }
 
 /**
- * Prepares to stop or add the member `name`: waits until the other voters are healthy, then tries to move the
- * leadership away from `name`. It does not wait for voters that are corrupt, unreachable or have never started.
+ * Waits until the voting members other than `name` are healthy, so that `name` can be stopped or added safely. If
+ * `name` is the leader, also tries to transfer its leadership.
  */
 async function untilOthersHealthy(name: string, context: StepContext): Promise<void> {
   const { state, machines, timeoutMs, requireCompared, onLine } = context;
   const others = votersOf(othersThan(name, state.listed)).filter(
+    // The wait leaves out voters that have never started, are corrupt or are unreachable.
     (voter) => voter.clientUrls.length > 0 && !isCorrupt(voter, state) && !isUnreachable(voter.name, state),
   );
   const [next] = others;

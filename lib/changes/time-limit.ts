@@ -15,7 +15,7 @@ export interface TimeLimit {
  * measured with etcd 3.6 on two cores, the hash with a cold page cache.
  */
 const MS_PER_100_MB = 12_000;
-/** Database size above which the timeout for a member stops growing, in case a wrong, huge size is reported. */
+/** Cap on the database size from which timeouts are calculated, in case a member reports a wrong, huge size. */
 const MAX_BYTES = 100e9;
 
 /** Advice that is added to the error when waiting for a member times out. */

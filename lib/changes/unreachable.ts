@@ -22,8 +22,8 @@ export function mustWait({ kind, member }: Step, state: ClusterState, allowDownt
 }
 
 /**
- * Returns the oldest etcd release among the members, e.g. `3.5.21`, if the definition asks for a minor version that no
- * member has yet, e.g. 3.6. Otherwise returns undefined.
+ * Returns the etcd release from which a pending minor version change starts: the oldest among the members, e.g.
+ * `3.5.21` before an upgrade to 3.6. Undefined if a member already has the wanted minor version.
  */
 export function otherMinorRelease(state: ClusterState): string | undefined {
   const wanted = minorVersion(wantedReleaseIn(state) ?? "");
@@ -39,21 +39,17 @@ const causesOf = (members: readonly UnreachableMember[]): string =>
 const checksOf = (members: readonly UnreachableMember[]): string =>
   `check ${joinAnd(members.map(({ check }) => `\`${check}\``))}, then run the same command again`;
 
-/**
- * Creates the error for a cluster in which too few members are reachable to form a quorum.
- *
- * @returns a plain {@link ExternalError} if the cluster still has a leader. Otherwise a {@link LostDataError}, which
- * makes the `up` command suggest restoring a backup.
- */
+/** Creates the error for a cluster in which too few members are reachable to form a quorum. */
 export function unreachableMajorityError({ unreachable = [], statuses = [] }: ClusterState): ExternalError {
   const causes = causesOf(unreachable);
   const remedy = checksOf(unreachable);
+  // A `LostDataError` makes `up` suggest restoring a backup, which a cluster that still has a leader does not need.
   return statuses.some(({ leaderId }) => leaderId !== undefined)
     ? new ExternalError(`${causes}\nthe cluster has a leader, but too few members can be reached`, { remedy })
     : new LostDataError(`${causes}\nthe other members have no quorum`, { remedy });
 }
 
-/** Throws if a member's machine is unreachable. The error lists the steps that are postponed because of it. */
+/** Throws if a member's machine is unreachable. The error lists planned changes, e.g. restarts, that have to wait. */
 export function requireReachable(state: ClusterState, allowDowntime: boolean): void {
   const { unreachable = [] } = state;
   if (unreachable.length === 0) return;

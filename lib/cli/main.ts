@@ -78,8 +78,8 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
 }
 
 /**
- * Returns `bin/cdktf-etcd` if suggested commands need that path instead of plain `cdktf-etcd`, else undefined. They
- * need it when the CLI runs from its source checkout and is not in PATH, as after `npm run local`.
+ * Returns `bin/cdktf-etcd` if the CLI runs from its source checkout and is not in PATH (as with `npm run local`), else
+ * undefined. Messages use this path when they tell the user which command to run.
  */
 function programPath(): string | undefined {
   const file = "bin/cdktf-etcd";

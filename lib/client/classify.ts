@@ -4,8 +4,8 @@ interface Row {
   readonly kind: ProblemKind;
   readonly pattern: RegExp;
   /**
-   * If true, this error pattern applies only to calls that need a quorum. If false, it applies only to other calls.
-   * @default - all calls
+   * Restricts this error-matching rule to etcd requests that need a quorum (true), or to those that do not (false).
+   * @default - all requests
    */
   readonly needsQuorum?: boolean;
   /** The error message for the user, or a function that builds it from the call's timeout (0 if unknown). */

@@ -16,7 +16,7 @@ const BUNDLES = [
   "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
   "/etc/ssl/cert.pem",
 ];
-/** System folders with one file per trusted CA certificate. They are read in addition to the system's CA bundle. */
+/** Default folders of trusted CA certificates, besides the system's CA bundle. SSL_CERT_DIR overrides them. */
 const FOLDERS = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 
 let known: readonly string[] | undefined;

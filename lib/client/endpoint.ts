@@ -19,8 +19,7 @@ export interface Address {
 }
 
 /**
- * Parses a cluster's client URLs, given as either `endpoints` or `expectation.members`, into a list without duplicates.
- * The URLs are normalized, because gRPC fails on a trailing slash, for example.
+ * Parses and normalizes a cluster's client URLs, and removes duplicates.
  *
  * @throws UsageError if a URL is invalid, or if two members have the same URL
  */
@@ -48,6 +47,7 @@ export function parseEndpoints(cluster: {
   const issues: string[] = [];
   const endpoints: Endpoint[] = [];
   for (const { label, text } of asked) {
+    // The URLs are normalized, because gRPC fails on a trailing slash, for example.
     const parsed = parseEndpoint(text);
     if ("issue" in parsed) {
       issues.push(parsed.issue);

@@ -35,7 +35,7 @@ export interface CallOptions {
 /** A callback that sends one request to a member with the given etcd3 client and gRPC deadline. */
 export type MemberRequest<T> = (etcd: Etcd3, options: { deadline: number }) => Promise<T>;
 
-/** A reference-counted etcd3 client. It is closed once `isAbandoned` is set and no call or watch uses it. */
+/** An etcd3 client with a count of the calls and watches that use it, so that closing it can wait for them. */
 interface Connection {
   readonly etcd: Etcd3;
   readonly login: Login | undefined;

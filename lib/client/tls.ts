@@ -20,9 +20,9 @@ export interface TlsOptions {
   readonly key?: Buffer | undefined;
   /** CA that signed the members' peer certificates. @default - `ca` */
   readonly peerCa?: Buffer | undefined;
-  /** Path of the CA file, to show in error messages. @default - messages do not name the file */
+  /** Path of the CA file, for error messages and for external programs such as etcdctl. @default - unknown */
   readonly caFile?: string | undefined;
-  /** Path of the client certificate, to show in error messages. @default - messages do not name the file */
+  /** Path of the client certificate, for error messages and for external programs. @default - unknown */
   readonly certFile?: string | undefined;
   /** Path of the client's private key, to pass to external programs such as etcdctl. @default - unknown */
   readonly keyFile?: string | undefined;

@@ -73,7 +73,7 @@ export class RawWatch {
     return new RawWatch(stream, listener);
   }
 
-  /** Starts a watch on this stream. The member confirms or rejects it in a reply to the stream's listener. */
+  /** Sends etcd a request to watch a key or key range. Does not wait for the reply. */
   create({ key, range_end, watchId, startRevision }: WatchRequest): void {
     const create_request = {
       key,
@@ -81,6 +81,7 @@ export class RawWatch {
       watch_id: watchId,
       ...(startRevision === undefined ? {} : { start_revision: String(startRevision) }),
     };
+    // The member confirms or rejects the watch in a reply to the stream's listener.
     this.write({ create_request });
   }
 

@@ -16,7 +16,10 @@ export interface Member {
   readonly index: number;
   /** `ETCD_NAME`, unique in the cluster. */
   readonly name: string;
-  /** The member's advertised address: IPv4, or for the `ssh` target also IPv6 or a DNS name. */
+  /**
+   * The member's address for peers, and for clients unless `clientAddress` is set. It is an IPv4 address; over SSH, it
+   * can also be an IPv6 address or a DNS name.
+   */
   readonly address: string;
   /** Separate address at which clients reach the member, while peers use `address`. Only for the `ssh` target. */
   readonly clientAddress?: string | undefined;
@@ -133,8 +136,8 @@ export interface OwnStack {
   /** Terraform addresses of the cluster's resources, without `count` or `for_each` indexes. */
   readonly resources: readonly string[];
   /**
-   * Number of certificate problems, such as missing files, when the stack was synthesized. The CLI uses it to detect
-   * that certificates were fixed afterwards, and then asks for a new `cdktf synth`.
+   * Number of certificate problems, such as missing files, at the time of `cdktf synth`. If there are fewer now, the
+   * synthesized stack is out of date, and the CLI asks the user to synthesize again.
    */
   readonly certificateProblems: number;
 }
@@ -173,10 +176,7 @@ export interface AwsSubnet {
   readonly availabilityZone: string;
 }
 
-/**
- * Keys of the definition's `aws` section that the interface {@link Aws} redeclares, with defaults filled in and sizes
- * converted.
- */
+/** The `aws` options whose TypeScript type changes once defaults are filled in and sizes converted. See {@link Aws}. */
 type ResolvedKeys = "rootVolume" | "network" | "clientAccess" | "dataVolume" | "state";
 
 /** The `aws` section of the definition, with defaults filled in. */

@@ -11,8 +11,8 @@ const outputsSchema = z.object({
   name: z.string(),
   target: z.enum(TARGETS),
   /**
-   * The etcd release that members must run. Without `etcd.release`, it is only the minor version, such as `3.6`,
-   * because an update of this package can change the default patch. A local cluster then has none.
+   * The etcd version that members must run, e.g. `3.6.14`. If the user did not pin a release, this is a minor version
+   * such as `3.6`, or is absent for a local cluster.
    */
   release: z.string().optional(),
   members: z.array(
@@ -89,6 +89,7 @@ export function outputsOf(cluster: Cluster, aws?: AwsOutputs): ClusterOutputs {
     schemaVersion: 2,
     name: cluster.name,
     target: cluster.target,
+    // The patch of the default release is left out, because an update of this package can change it.
     ...(release === undefined ? {} : { release: isDefaultRelease ? minorVersion(release) : release }),
     members: cluster.members.map(({ name, peerUrl, clientUrl, address }, index) => {
       const { sshHost = address, hostKey } = cluster.target === "ssh" ? cluster.members[index]! : {};

@@ -109,7 +109,11 @@ const MAX_LISTED = 12;
 /** Maps the path of each section of a definition, e.g. `etcd.settings`, to the keys allowed in that section. */
 export const VALID_KEYS: ReadonlyMap<string, readonly string[]> = new Map(keysByPlace(jsonSchema));
 
-/** Returns the error message and advice for an unknown key in a definition. `place` is the path of its parent. */
+/**
+ * Returns the error message and advice for an unknown key in `cluster.yaml`, e.g. `did you mean "release"?`.
+ *
+ * @param place the section that contains the key, e.g. `etcd.settings`
+ */
 export function describeUnknownKey(
   key: string,
   place: string,

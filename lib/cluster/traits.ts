@@ -32,7 +32,7 @@ export interface Traits {
   readonly startsWithoutAsking: boolean;
   /** Whether `cdktf-etcd roll` must follow `cdktf deploy` to apply some changes, such as replacing EC2 instances. */
   readonly rollFinishesDeploy: boolean;
-  /** Whether backups are stored separately on each member's machine. `--machine` then selects whose backups to use. */
+  /** Whether each member's machine keeps its own backups, so that the user can pick a machine with `--machine`. */
   readonly hasBackupsPerMachine: boolean;
   /**
    * Whether a deploy can run on a machine that lacks the TLS private keys, e.g. in CI. True on AWS, where an earlier

@@ -33,13 +33,13 @@ export interface RunContext extends ClusterSelector {
   /** Name or path with which the user starts this CLI, for commands suggested in messages. @default "cdktf-etcd" */
   readonly program?: string | undefined;
   /**
-   * Whether the cluster is known only from its Terraform outputs, without a matching definition file. Commands
-   * suggested in messages then show the placeholder `--cluster FILE`.
+   * Whether the cluster's definition file (e.g. `cluster.yaml`) is unknown. If so, messages that tell the user to run a
+   * command show the placeholder `--cluster FILE`.
    */
   readonly lacksDefinition?: boolean;
   /**
-   * Whether commands suggested in messages spell out the default `--cluster cluster.yaml`, so that environment
-   * variables cannot redirect them to a different cluster.
+   * Whether to include `--cluster cluster.yaml` in generated command lines even though it is the default. This keeps
+   * environment variables such as CDKTF_ETCD_CLUSTER from selecting a different cluster.
    */
   readonly isExplicit?: boolean;
   /** Advice on how to resume the running command, printed as the last line if the user presses Ctrl-C. */
@@ -47,8 +47,8 @@ export interface RunContext extends ClusterSelector {
 }
 
 /**
- * Option overrides for generating a `cdktf-etcd` command line without the current user's credentials or CLI path. Used
- * for command lines stored in Terraform's state, which must not vary by shell, or between `up` and `cdktf deploy`.
+ * Options for building a `cdktf-etcd` command line that is the same for every user: it omits their credentials and
+ * their path to the CLI. Commands stored in Terraform's state need this, whether `up` or `cdktf deploy` wrote them.
  */
 export const IN_ANY_SHELL: RunContext = { ...AS_OPERATOR, program: undefined, isExplicit: true };
 
@@ -64,8 +64,8 @@ export function withSelector<T>(options: RunContext, run: (context: RunContext) 
 }
 
 /**
- * Calls `run`, and returns its result. While it runs, commands that are suggested in messages include `options`, e.g.
- * `cdktf-etcd status --endpoints URL`. If a caller has already set such options, those are used instead.
+ * Calls `run` so that the commands suggested in its error messages include `options`, such as `--endpoints URL`. If
+ * calls are nested, the outermost options win.
  */
 export const withDefaultSelector = <T>(options: ClusterSelector, run: () => T): T =>
   runContexts.run(runContexts.getStore() ?? options, run);
@@ -110,7 +110,7 @@ export function commandFor(words: string, instead: RunContext = {}): string {
   return [program, name, ...(name === "etcdctl" ? [...options, ...rest] : [...rest, ...options])].join(" ");
 }
 
-/** Returns a command line to suggest in a message, like {@link commandFor}, but wrapped in backticks. */
+/** Returns a command in backticks to suggest in a message, e.g. `cdktf-etcd up` for "up". See {@link commandFor}. */
 export function quotedCommand(words: string, instead: ClusterSelector = {}): string {
   const { stack } = { ...runContexts.getStore(), ...instead };
   const condition = stack !== undefined && words.startsWith("down") ? " without the EtcdCluster" : "";

@@ -12,7 +12,7 @@ export abstract class CdktfEtcdError extends Error {
   abstract readonly code: string;
   /** How to fix the problem. */
   readonly remedy: string | undefined;
-  /** What the command may have changed before it failed; undefined if that is not known. */
+  /** What the failed command may have changed: `nothing`, `certificates` or the `cluster`. Undefined if unknown. */
   declare changed?: Changed;
 
   constructor(message: string, options: { remedy?: string | undefined; cause?: unknown } = {}) {

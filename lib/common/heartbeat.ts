@@ -8,8 +8,8 @@ const MAX_SILENCE_MS = 11_000;
 
 export interface StepProgress extends Progress {
   /**
-   * Sets the current step's name, which progress lines like `still checking the backup (11 s)` show. Call it without a
-   * name to pause these lines.
+   * Sets the activity that periodic progress messages show: `checking the backup` gives
+   * `still checking the backup (11 s)`. Call it without an argument to pause the messages.
    */
   readonly onStep?: ((step?: string) => void) | undefined;
 }

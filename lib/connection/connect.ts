@@ -138,10 +138,7 @@ export async function explainFailure(
   return GUESSED.test(error.kind) ? withDiagnosis(error, connection) : error;
 }
 
-/**
- * Matches the `kind` of a connection error whose cause the etcd client can only guess, e.g. `tls` or `disconnected`.
- * For such errors, the endpoints are probed to find the exact cause.
- */
+/** Matches the kinds of connection error, e.g. `tls` or `disconnected`, that need a test connection to diagnose. */
 const GUESSED = /certificate|^(?:tls|not-etcd|speaks-tls|speaks-plain-text|disconnected)$/;
 
 /**

@@ -19,6 +19,6 @@ export interface ResolvedEndpoints {
   readonly user: GivenUser | undefined;
   /** Whether the members are in a private network on AWS, which may not be reachable from this machine. */
   readonly privateNetwork: boolean;
-  /** Terraform outputs of the deployed cluster. @default - none, with `--endpoints` or ETCDCTL_ENDPOINTS */
+  /** Terraform outputs of the deployed cluster. Undefined if `--endpoints` or ETCDCTL_ENDPOINTS is used. */
   readonly outputs?: ClusterOutputs;
 }

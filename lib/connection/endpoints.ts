@@ -53,8 +53,8 @@ export async function resolveEndpoints(
 }
 
 /**
- * Returns the name of the cluster that the options select, even if it is not deployed. Returns undefined if the user
- * gave only endpoints, e.g. with `--endpoints`.
+ * Returns the name of the cluster that a command applies to, e.g. from `cluster.yaml`, even if it is not deployed.
+ * Returns undefined if the user gave endpoints instead, e.g. with `--endpoints`.
  *
  * @throws {CdktfEtcdError} if the name cannot be read
  */
@@ -151,8 +151,8 @@ function reportIgnored(options: EndpointOptions, variables: EtcdctlVariables, ha
 }
 
 /**
- * The ETCDCTL_* variables that may be ignored when a command takes its endpoints from Terraform's outputs, because they
- * could select a different cluster or user.
+ * The ETCDCTL_* variables that the CLI reports as ignored when it connects with the endpoints and certificates from
+ * Terraform's outputs. These variables could select a different cluster or user.
  */
 const IGNORED_VARIABLES = [
   ["discoverySrv", "ETCDCTL_DISCOVERY_SRV"],

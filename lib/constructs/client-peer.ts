@@ -24,15 +24,13 @@ export type Peer =
   | { readonly referencedSecurityGroupId: string }
   | { readonly prefixListId: string };
 
-/**
- * The kinds of traffic sources that `EtcdCluster.allowFrom` accepts: security group, prefix list and IPv4 range.
- * `pattern` recognizes the kind from a literal value, such as `sg-0123`, or from a Terraform reference.
- */
+/** The kinds of traffic sources that `EtcdCluster.allowFrom` accepts: security group, prefix list and IPv4 range. */
 const KINDS = [
   {
     key: "securityGroupId",
     attribute: "referencedSecurityGroupId",
     type: awsId("sg", "a security group ID"),
+    // Each pattern recognizes its kind from a literal value, such as `sg-0123`, or from a Terraform reference.
     pattern: /^sg-|security_group(\.[\w-]+\.|_)id\}$/,
   },
   {
@@ -44,10 +42,7 @@ const KINDS = [
   { key: "cidr", attribute: "cidrIpv4", type: clientCidr, pattern: /^\d|\/\d+$|cidr_block\}$/ },
 ] as const;
 
-/**
- * Parts of the error messages of `allowFrom` (client port) and `allowMetricsFrom` (metrics port): the method's name,
- * and the advice for a CIDR range that is too wide.
- */
+/** Text for error messages, by port: the method that opens the port, and the advice if a CIDR range is too wide. */
 const PORTS = {
   client: {
     method: "allowFrom",

@@ -35,8 +35,8 @@ interface DeployProps {
    */
   readonly provider?: TerraformProvider | undefined;
   /**
-   * Resources or modules that Terraform creates before all resources of the cluster, and destroys after them. The
-   * cluster's data sources do not wait, because the plan's checks need them.
+   * Resources or modules to add to `depends_on` of each of the cluster's resources. Data sources are excluded, because
+   * Terraform must read them while planning.
    * @default []
    */
   readonly dependsOn?: readonly ITerraformDependable[] | undefined;
@@ -179,15 +179,13 @@ function forProps(issue: PlacedIssue, input: unknown): PlacedIssue {
   return { path, atKey, ...describeUnknownKey(String(path.at(-1)), placeOf(path.slice(0, -1)), keys) };
 }
 
-/**
- * Makes all resources in a scope depend on `dependsOn`, including resources that are added later. Data sources are left
- * out: `depends_on` would defer them until apply, but the checks in deployed-members.ts need them during the plan.
- */
+/** Adds `dependsOn` to the `depends_on` of each Terraform resource in `scope`, including resources added later. */
 export function addDependencies(scope: Construct, dependsOn: DeployProps["dependsOn"] = []): void {
   if (dependsOn.length === 0) return;
   const added = dependsOn.map(dependable);
   Aspects.of(scope).add({
     visit: (node) => {
+      // `depends_on` would defer data sources until apply, but deployed-members.ts needs them during the plan.
       if (TerraformResource.isTerraformResource(node)) {
         node.dependsOn = [...new Set([...(node.dependsOn ?? []), ...added])];
       }

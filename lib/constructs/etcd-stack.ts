@@ -85,7 +85,7 @@ export function stackOption(scope: Construct): string | undefined {
   return stack instanceof EtcdStack ? undefined : `cdktf.out/stacks/${stack.node.id}`;
 }
 
-/** Returns the `cdktf-etcd roll` command line to suggest in messages, with `--stack` in a user-written CDKTF stack. */
+/** Returns the command for a rolling update, to suggest in messages: `cdktf-etcd roll`, with `--stack` if needed. */
 export const rollCommand = (scope: Construct): string => commandFor("roll", { stack: stackOption(scope) });
 
 /** Calls `write` with the stack's folder after CDKTF has synthesized the stack. */

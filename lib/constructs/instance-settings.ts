@@ -58,10 +58,7 @@ export const IGNORED_CHANGES = [
 export class InstanceSettings extends Construct {
   /** Terraform expression for a map of the deployed EC2 instance's settings, with keys such as `aws.instanceType`. */
   readonly actual: string;
-  /**
-   * Terraform expression for a map of the settings that a new EC2 instance would get from the cluster definition, with
-   * keys such as `aws.instanceType`.
-   */
+  /** Terraform expression for a map of the desired EC2 instance settings, with keys such as `aws.instanceType`. */
   readonly defined: string;
   /**
    * Terraform expression for a text that lists how the EC2 instance differs from the cluster definition, e.g.

@@ -81,8 +81,8 @@ export function requireProviderVersion(scope: Construct): void {
 }
 
 /**
- * Adds a notice to the user's own CDKTF stack that `EtcdCluster` has overridden its AWS provider version. An existing
- * lock file may then need `terraform init -upgrade`.
+ * Tells the user during `cdktf synth` that `EtcdCluster` has overridden the AWS provider version of their stack, so
+ * they may need `terraform init -upgrade`. Does nothing for a stack generated from `cluster.yaml`.
  */
 function reportReplacedVersion(scope: Construct): void {
   const folder = stackOption(scope);

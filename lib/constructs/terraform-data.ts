@@ -41,10 +41,8 @@ export class TerraformData extends TerraformResource {
   }
 }
 
-/**
- * Returns a `triggers_replace` entry that reruns a provisioner when the definition's `auth` setting changes. Locally,
- * the provisioner applies the setting; on AWS, it reminds the user to run `cdktf-etcd roll`. The trigger is needed
- * because an edit of `auth` changes no other resource.
- */
+/** Returns a `triggers_replace` entry that reruns a provisioner when the user turns etcd authentication on or off. */
 export const authTrigger = ({ auth }: { readonly auth?: boolean | undefined }): Record<string, string> =>
+  // An edit of `auth` changes no other resource. Locally, the provisioner applies the setting; on AWS, it reminds the
+  // user to run `cdktf-etcd roll`.
   auth === undefined ? {} : { auth: String(auth) };

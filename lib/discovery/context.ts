@@ -6,6 +6,6 @@ export interface RegistryContext {
   readonly client: ClusterClient;
   readonly layout: Layout;
   readonly callTimeoutMs: number;
-  /** The `Registration` and `Discovery` objects that are still active. Closing the registry closes them. */
+  /** The active service registrations and service watchers, which `ServiceRegistry.close()` must close. */
   readonly open: Set<{ close(): unknown }>;
 }

@@ -39,7 +39,8 @@ export class Feed {
   private awaited: { readonly revision: bigint; readonly at: number } | undefined;
   private silentChecks = 0;
   private allowedSilentChecks = SILENT_CHECKS;
-  /** Revisions of the watch's recent progress notifications, oldest first. Cleared when the cache is updated. */
+  // Cleared whenever the cache is updated.
+  /** Revisions from etcd's latest watch progress notifications, oldest first. Used to resume a broken watch. */
   private progress: bigint[] = [];
 
   constructor(
@@ -49,8 +50,7 @@ export class Feed {
   ) {}
 
   /**
-   * Runs one health check of the etcd watch: reads the cluster's revision, and requests a progress notification. Starts
-   * a new watch instead if there is none, a different member responded, or the cluster was restored from a backup.
+   * Checks once that the etcd watch on a service's keys still works, and starts a new watch if needed.
    *
    * @throws EndpointProblem if a request fails, or the watch has ended or hangs
    * @throws the signal's reason if it is aborted
@@ -66,6 +66,7 @@ export class Feed {
     const { member, value: revision } = await this.client.hedged(read, { first: this.member, signal });
 
     const isRestored = revision < known;
+    // The watch is kept unless a different member responded, or the cluster was restored from a backup.
     if (this.watch !== undefined && member === this.member && !isRestored) {
       // A watch that hangs looks like one without events, so it has to report that it has reached this revision.
       this.awaited ??= { revision, at };
@@ -109,10 +110,7 @@ export class Feed {
     return this.progress.at(-PROGRESS_REPORTS) ?? this.table.revision;
   }
 
-  /**
-   * If the etcd watch has ended or hangs, closes it and throws the reason. Marks its member as unresponsive, even if
-   * reads still work, so that the next watch prefers a different member.
-   */
+  /** If the etcd watch has ended or hangs, closes it and throws the reason. */
   private throwIfBroken(): void {
     const isHung = this.silentChecks >= this.allowedSilentChecks;
     const problem = this.problem ?? (isHung ? timedOut(this.silentChecks * CHECK_EVERY_MS) : undefined);
@@ -121,6 +119,7 @@ export class Feed {
     // The next watch gets more time, because this one may only have been slow to catch up on old revisions.
     if (isHung) this.allowedSilentChecks = Math.min(2 * this.allowedSilentChecks, MAX_SILENT_CHECKS);
     this.close();
+    // Even if reads still work on this member, the next watch should prefer a different one.
     this.member?.markUnresponsive();
     this.member = this.client.ranked()[0];
     throw problem;

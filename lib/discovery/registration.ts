@@ -26,7 +26,7 @@ export interface RegistrationEvents {
   problem: [EndpointProblem];
 }
 
-/** The validated options of a registration. `version` counts the calls of `update()`. */
+/** The validated options for registering a service instance in etcd, with a `version` that each update increments. */
 type Entry = ReturnType<typeof checkOptions> & { readonly version: number };
 
 /**
@@ -178,7 +178,7 @@ export class Registration extends EventEmitter<RegistrationEvents> {
   }
 
   /**
-   * Ends the registration: stops the renewals, revokes the lease, and returns whether etcd confirmed the revocation.
+   * Deregisters the service instance: stops renewing its lease, and revokes it. Returns whether etcd confirmed that.
    */
   private end(reason: Error): Promise<boolean> {
     this.loop.stop(reason);

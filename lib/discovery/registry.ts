@@ -65,7 +65,7 @@ export class ServiceRegistry {
     return table.listing;
   }
 
-  /** Closes all registrations, discoveries and connections. */
+  /** Deregisters its instances, stops watching, and disconnects. */
   async close(): Promise<void> {
     this.isClosed = true;
     await Promise.all([...this.context.open].map((resource) => resource.close()));

@@ -106,8 +106,8 @@ async function withStore<T>(
 }
 
 /**
- * Returns connection options that explicitly select the cluster in the definition, so that ETCDCTL_ENDPOINTS cannot
- * point a backup or restore to a different cluster.
+ * Returns the options with which a backup or restore connects to etcd. They override ETCDCTL_ENDPOINTS, which could
+ * point to a different cluster.
  */
 function connectionTo(options: BackupOptions): ConnectionOptions {
   const { user, via, cert, key, callTimeout } = options;
@@ -317,13 +317,13 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
 }
 
 /**
- * Does a dry run of {@link restore}: tests the backup without changing any member. Over SSH, it also checks the
- * machines and downloads etcd for them. An etcd that cdktf-etcd does not manage is a warning here, but an error in a
- * real restore.
+ * Does a dry run of {@link restore}: tests the backup without changing any member. For an SSH cluster, it also checks
+ * the machines and downloads etcd for them.
  *
- * @throws {UsageError | ExternalError} if any other check fails
+ * @throws {UsageError | ExternalError} if a check fails
  */
 export function rehearseRestore(options: RestoreOptions, io: Io): Promise<void> {
+  // An etcd installation that cdktf-etcd does not manage is a warning here, but an error in a real restore.
   return withRestore("read", options, io, dryRunRestore);
 }
 

@@ -26,7 +26,7 @@ export interface DownResult {
 /**
  * Stops or destroys the deployed cluster.
  *
- * @throws {UsageError} if the definition protects the data that is to be deleted, or the user does not agree
+ * @throws {UsageError} if deletion protection such as `aws.preventDestroy` is on, or the user does not confirm
  * @throws {ExternalError} if the cluster is locked, a machine cannot be reached, or Terraform fails
  */
 export async function down(options: DownOptions, io: Io): Promise<DownResult> {

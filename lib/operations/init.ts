@@ -32,10 +32,8 @@ const IGNORED = [
 
 /** The npm package that the `cdktf` CLI uses to run Terraform in a pseudo-terminal. */
 const NODE_PTY = "@cdktf/node-pty-prebuilt-multiarch";
-/**
- * Name of a small npm package that makes an interrupted `cdktf deploy` wait for Terraform to exit. `init` copies it
- * from `templates/` into new CDKTF projects, as a replacement for {@link NODE_PTY}. Its index.js explains why.
- */
+// `init` copies it from `templates/` into new CDKTF projects, to replace NODE_PTY. Its index.js explains why.
+/** Name of a small npm package that makes an interrupted `cdktf deploy` wait for Terraform to exit. */
 const SHIM = "wait-for-terraform";
 
 export interface NewProject {

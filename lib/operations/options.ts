@@ -28,7 +28,7 @@ export const timeoutOf = ({ timeout }: ClusterOptions, defaultMs: number): TimeL
 });
 
 /**
- * Returns the options for connecting to the cluster's machines: `options`, with `user` and `timeout` parsed.
+ * Returns a copy of `options` with `user` parsed and `timeoutMs` added, from `--timeout` or else `defaultTimeoutMs`.
  *
  * @throws {UsageError} if an option is invalid; the signal's reason if it is aborted
  */

@@ -51,7 +51,7 @@ export interface WaitDisplay {
 }
 
 export interface VerifyProgress extends Progress {
-  /** Starts a progress display for the wait until the cluster is healthy. @default - the wait is not shown */
+  /** Shows progress while waiting for the cluster to become healthy. @default - no progress is shown */
   readonly showWait?: ((connection: ClusterConnection, timeoutMs: number) => WaitDisplay) | undefined;
 }
 
@@ -64,8 +64,8 @@ export interface VerifyClusterOptions
    */
   readonly waitMs?: number | "default" | undefined;
   /**
-   * Whether this verification runs at the end of `terraform apply`. If so, changes that are left for a later `roll`,
-   * such as promoting new members, do not count as failures.
+   * Whether this verification runs at the end of `terraform apply`. If so, it tolerates work that the user still has to
+   * finish with `cdktf-etcd roll`, such as promoting new members.
    */
   readonly postDeploy?: boolean | undefined;
 }
@@ -177,11 +177,11 @@ async function withPkiCertificates(
 }
 
 /**
- * Returns connection options that make the health checks skip members that are not voters yet. Only applies on AWS,
- * where Terraform creates new members but does not promote them.
+ * Returns `connection` with the members that are not voters yet excluded from the health checks. Applies only on AWS.
  */
 async function withoutJoiningMembers(connection: ClusterConnection): Promise<ClusterConnection> {
   const { expectation, signal } = connection;
+  // On AWS, Terraform creates new members, but does not promote them.
   if (expectation === undefined || connection.privateNetwork !== true) return connection;
 
   const answer = await ClusterClient.with(clientOptions(connection), (client) =>

@@ -108,8 +108,9 @@ export function withRemovedNames(leaf: Leaf): Leaf {
 }
 
 /**
- * Returns `leaf` with an added problem if the certificate's lifetime differs from `tls.lifetime`, so that it gets
- * reissued. Returns `leaf` unchanged if it already has a problem, or if reissuing cannot fix the lifetime.
+ * Marks a certificate for reissue if its lifetime differs from the `tls.lifetime` setting.
+ *
+ * @returns a copy of `leaf` with the mismatch in `problems`, or `leaf` itself if there is nothing to mark
  */
 export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs }: Pki): Leaf {
   const { plan, certificate, problems } = leaf;
@@ -119,6 +120,7 @@ export function withOtherLifetime(leaf: Leaf, authority: Authority, { lifetimeMs
   const actualMs = lifetimeOf(certificate);
   // Certificates have no fractions of seconds.
   if (Math.abs(actualMs - lifetimeMs) < 1000) return leaf;
+  // Reissuing cannot extend a certificate that already expires with its CA.
   if (actualMs < lifetimeMs && expiresWithItsCa(certificate, authority)) return leaf;
 
   const fault = `has a lifetime of ${formatDays(actualMs)}, not ${formatDays(lifetimeMs)}`;
@@ -132,7 +134,10 @@ export function expiresWithItsCa(certificate: X509Certificate, { trusted, signer
   return issuer !== undefined && issuer === next && expiresAt(certificate) >= expiresAt(issuer);
 }
 
-/** Joins the problems of a certificate and its key into one line, without repeating the path `certFile`. */
+/**
+ * Joins the error messages about a certificate and its key with `; `. Messages about `certFile` omit its path, e.g.
+ * `does not exist`.
+ */
 export function reasons(certFile: string, problems: readonly FileProblem[]): string {
   return problems.map(({ about, message }) => (about?.title === certFile ? about.fault : message)).join("; ");
 }

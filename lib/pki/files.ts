@@ -66,11 +66,9 @@ export async function withPkiFolder<T>(
   }
 }
 
-/**
- * Saves a new CA's certificate and key. The certificate is first written under a temporary name, so that
- * {@link finishAuthority} can recover it if the process is killed after writing the key.
- */
+/** Writes a new CA's certificate and private key to `files`. */
 export function writeAuthority(files: KeyPairFiles, pem: PemPair): void {
+  // The temporary name lets `finishAuthority` recover the certificate if the process is killed after writing the key.
   explainErrors(() => replaceFile(`${files.certFile}.new`, pem.certificate, CERTIFICATE_MODE));
   replacePem(files.keyFile, pem.key);
   finishAuthority(files);

@@ -66,7 +66,7 @@ export function assertNotEmpty(pki: Pki): void {
 /** Returns the specifications of all non-CA certificates: those of the members, the operator and applications. */
 export const allLeaves = (pki: Pki): LeafPlan[] => [...pki.leaves, ...applicationLeaves(pki)];
 
-/** Returns the specification of each application's client certificate found in `pki/`. Excludes the operator's. */
+/** Lists the applications' client certificates in `pki/`, as paths and owners. Omits the one that this CLI uses. */
 export function applicationLeaves(pki: Pki): LeafPlan[] {
   const folder = dirname(pki.layout.client("any").certFile);
   const owners = namesIn(join(pki.projectDir, folder)).flatMap(
@@ -75,16 +75,14 @@ export function applicationLeaves(pki: Pki): LeafPlan[] {
   return [...new Set(owners)].filter((owner) => owner !== OPERATOR).map((owner) => clientLeaf(pki, owner));
 }
 
-/**
- * Returns the specification for issuing or renewing the client certificate of `owner`. If the existing certificate was
- * issued without a common name, the new one has none either.
- */
+/** Returns the settings, such as file paths, with which to issue or renew a client certificate for `owner`. */
 export function clientLeaf(
   { layout, projectDir }: Pick<Pki, "layout" | "projectDir">,
   owner: string,
 ): LeafPlan {
   const file = readPemFile(layout.client(owner).certFile, undefined, projectDir);
   const [certificate] = isPemFile(file) ? certificatesIn(file.content) : [];
+  // If the existing certificate was issued without a common name, the new one has none either.
   return clientPlan(layout, owner, certificate?.subject !== `OU=${owner}`);
 }
 

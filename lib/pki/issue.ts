@@ -206,15 +206,18 @@ interface Work {
   readonly leaves: readonly LeafPlan[];
   /** Whether to reissue certificates even if they are still valid. */
   readonly replaceValid: boolean;
-  /** Whether missing CAs are created. */
+  /**
+   * Whether to create missing CAs that are not in use yet. During a CA rotation, this also reissues the members'
+   * certificates that the old CA signed.
+   */
   readonly createMissingCas: boolean;
 }
 
 /**
- * Reads and checks the CAs and the requested certificates, and returns their state. Runs before any certificate is
- * issued, so that an error leaves the files unchanged.
+ * Loads and validates the existing CAs and certificates in `pki/`. Runs before any certificate is issued, so that an
+ * error leaves the files unchanged.
  *
- * @throws {ExternalError} if the user has to fix something
+ * @throws {ExternalError} if the user has to fix something, e.g. restore a missing CA key
  */
 function examineAll(pki: Pki, work: Work) {
   refuse(otherTargetProblems(pki));
@@ -255,9 +258,7 @@ async function issueAll(pki: Pki, work: Work, options: PkiWriteOptions): Promise
   return withPkiFolder(pki, options.signal, () => issueWithLock(pki, work, options));
 }
 
-/**
- * Issues the CAs and certificates that `work` requests. The caller must hold the lock on the cluster's `pki/` folder.
- */
+/** Issues the requested CAs and certificates into the cluster's `pki/` folder, which the caller must have locked. */
 export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptions): Promise<PkiStep[]> {
   for (const plane of PLANES) finishAuthority(absolute(pki.authorities[plane], pki));
   const { authorities, leaves, planes, mustCreate } = examineAll(pki, work);
@@ -309,7 +310,7 @@ export function refuse(problems: readonly FileProblem[]): void {
   throw new ExternalError(message, { remedy });
 }
 
-/** Returns a problem if the CA cannot sign the certificates in `leaves`, because its key is missing or encrypted. */
+/** Reports that the CA's private key is missing or unusable, if there are certificates (`leaves`) to sign with it. */
 function missingSigner(
   { plan: { keyFile }, signer, problems, keyProblem }: Authority,
   leaves: readonly Leaf[],
@@ -351,7 +352,7 @@ function changeOf(leaf: Leaf, pki: Pki): PkiChange {
   return { kind: "reissued", certFile, reason: notes.filter(Boolean).join("; ") || undefined };
 }
 
-/** Returns the result for a certificate that need not be reissued. Fixes its key's file mode if that is too open. */
+/** Keeps an existing certificate, and returns a report entry that says so. Makes its key file private if needed. */
 function keep({ plan, certificate }: Authority | Leaf, { projectDir }: Pki): PkiStep {
   const { certFile, keyFile } = plan;
   if (certificate === undefined) throw new TypeError(`${certFile} is missing`);

@@ -19,7 +19,7 @@ export interface Rotation {
   readonly step: RotationStep;
   /** Whether all files of the current CA rotation step were written to `pki/`. They may not be deployed yet. */
   readonly isWritten: boolean;
-  /** Whether the client CA file and the peer CA file are at different rotation steps, after an interrupted run. */
+  /** Whether the CA rotation was interrupted after updating just one of the two CA files (client and peer). */
   readonly isSplit: boolean;
 }
 

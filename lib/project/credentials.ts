@@ -137,7 +137,8 @@ export interface ClientCertificateOptions extends TlsFileOptions {
 }
 
 /**
- * Returns the paths of the CA, certificate and key for the client that `--client` names (default: the operator).
+ * Returns the paths of the CA, certificate and key with which the CLI connects; undefined without TLS. They are the
+ * administrator's files, unless `--client NAME` selects an application's.
  *
  * @throws {UsageError} if `--client` is given, but cdktf-etcd does not manage the cluster's certificates
  * @throws {ExternalError} if `--client` is given, and one of its files is missing

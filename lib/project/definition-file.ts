@@ -24,11 +24,9 @@ export function definitionFile(options: DefinitionOptions): string {
   return options.stack ?? options.cluster ?? (process.env["CDKTF_ETCD_CLUSTER"] || DEFAULT_DEFINITION_FILE);
 }
 
-/**
- * Returns the `--stack` or `--cluster` option, filling in the default definition file if neither was given. This makes
- * a command connect to the defined cluster even if ETCDCTL_ENDPOINTS is set.
- */
+/** Returns the CLI option that says where the cluster is defined, e.g. `{ cluster: "cluster.yaml" }` by default. */
 export const explicitDefinition = (options: DefinitionOptions): DefinitionOptions =>
+  // With an explicit option, a command connects to that cluster even if ETCDCTL_ENDPOINTS is set.
   options.stack === undefined ? { cluster: definitionFile(options) } : { stack: options.stack };
 
 /**

@@ -7,15 +7,14 @@ import { labelOf } from "../cluster/traits";
 import { joinAnd } from "../common/messages";
 import { findOnPath } from "../common/run-program";
 
-/**
- * Prefix length of the largest possible VPC (/16). Wider client CIDRs, e.g. 10.0.0.0/8, are ignored when guessing
- * whether this machine can reach the members, because they also match home networks and CI runners.
- */
+/** Prefix length of the largest possible VPC (/16). */
 const MIN_PREFIX_LENGTH = 16;
 
 function isInClientRange({ aws }: ClusterOutputs): boolean {
   const ranges = (aws?.clientCidrs ?? [])
     .map((cidr) => parseCidr(cidr))
+    // Ranges wider than a VPC, e.g. 10.0.0.0/8, also match home networks and CI runners, so they do not show that this
+    // machine can reach the members.
     .flatMap((range) => (range.ok && range.value.prefixLength >= MIN_PREFIX_LENGTH ? range.value : []));
   return Object.values(networkInterfaces())
     .flatMap((addresses = []) => addresses.map(({ address }) => parseIpv4(address)))
@@ -28,7 +27,7 @@ export const uncheckedWarning = (cluster: ClusterIdentity): string =>
 export const authReminder = (auth: boolean, rollCommand: string): string =>
   `if auth: ${auth} is new, apply it with \`${rollCommand}\` on a machine that can connect to the members`;
 
-/** Returns a warning if the check at the end of a deploy is unlikely to reach the members from this machine. */
+/** Returns a warning if this computer probably cannot reach the members on AWS to verify them after a deploy. */
 export function accessWarning(outputs: ClusterOutputs): string | undefined {
   if (isInClientRange(outputs)) return undefined;
   const { name, aws } = outputs;

@@ -7,8 +7,8 @@ import { STATE_FOLDER } from "../common/private-folder";
 export const stateDirOf = (clusterName: string): string => join(STATE_FOLDER, clusterName);
 
 /**
- * Returns a local cluster's backup folder. It is beside `stateDir`, so that `down --delete-data` keeps it. Its suffix
- * `.backups` cannot clash with another cluster's folder, because cluster names have no dots.
+ * Returns a local cluster's backup folder, `<stateDir>.backups`. It is outside the folder with the cluster's data, so
+ * that `down --delete-data` keeps it. No other cluster can have this folder, because cluster names have no dots.
  */
 export const backupsDirOf = (stateDir: string): string => `${stateDir}.backups`;
 

@@ -99,8 +99,8 @@ function retiredCa(
 }
 
 /**
- * Compares a member's deployed certificate with its copy in the local `pki/` folder. Returns a finding if the deployed
- * one is newer or has a newer CA, which means that `pki/` is out of date.
+ * Returns a finding if a member's deployed certificate, or its CA, is newer than the copy in `pki/`, which is then out
+ * of date. Ignores a deployed certificate that is expired or not yet valid.
  */
 function newerCertificate(
   { member, purpose, certificate, hasOtherCa = false }: DeployedCertificate,

@@ -29,15 +29,15 @@ export function withAbsoluteTls(cluster: LocalCluster): LocalCluster {
 }
 
 /**
- * Returns a fingerprint of the CAs that a member is configured to trust, to detect when it needs a restart. etcd loads
- * CAs only at startup, whereas it rereads certificates and keys for each connection: `GetCertificate` in
- * https://github.com/etcd-io/etcd/blob/v3.5.16/client/pkg/transport/listener.go.
+ * Returns a fingerprint of the CAs that a member is configured to trust. If it changes, the member needs a restart.
  *
  * @returns short hashes of the client CAs, then of the peer CAs, e.g. `1a2b3c4d 5e6f7a8b,9c0d1e2f`; undefined if a file
  * cannot be read; empty without TLS
  */
 export function trustOf(tls: Tls | undefined, memberName: string): string | undefined {
   if (tls === undefined) return "";
+  // etcd loads CAs only at startup, whereas it rereads certificates and keys for each connection: `GetCertificate` in
+  // https://github.com/etcd-io/etcd/blob/v3.5.16/client/pkg/transport/listener.go.
   return trustInFiles([tls.client, tls.peer].map((plane) => tlsFilesOf(plane, memberName).caFile));
 }
 
@@ -77,7 +77,7 @@ export function keepsTrust(old: string, now: string): boolean {
   return planesOf(old).every((hashes, plane) => hashes.some((hash) => planesOf(now)[plane]?.includes(hash)));
 }
 
-/** Reads the operator's CA, certificate and key; undefined without TLS, or if a file is missing. */
+/** Reads the administrator's TLS files (CA, client certificate, key); undefined without TLS, or if one is missing. */
 export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefined {
   if (tls === undefined) return undefined;
   const { caFile, certFile, keyFile } = tls.operator;
@@ -87,10 +87,7 @@ export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefin
   return { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
 }
 
-/**
- * Throws an error with the file name if the operator's client certificate or its key is unusable. Does nothing if the
- * certificate does not exist.
- */
+/** Throws if the administrator's client certificate or its key is unusable. Ignores a missing certificate. */
 export function checkOperatorKey({ tls }: Pick<Cluster, "tls">): void {
   if (tls === undefined || !existsSync(tls.operator.certFile)) return;
   const { certFile, keyFile } = tls.operator;

@@ -5,7 +5,7 @@ import { parseDocument, stringify, type YAMLMap, type YAMLSeq } from "yaml";
 import { packageRoot } from "../common/package-root";
 
 export interface MonitoredCluster {
-  /** Name of the cluster. It is safe to use unescaped in file names, YAML, PromQL, regexes and Prometheus templates. */
+  /** Name of the cluster. It has only lowercase letters, digits and hyphens, so it needs no escaping. */
   readonly name: string;
   /** The members to scrape. Each address is the HOST:PORT that serves `/metrics` over plain HTTP. */
   readonly members: readonly { readonly name: string; readonly address: string }[];

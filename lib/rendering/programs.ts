@@ -23,7 +23,7 @@ import { programFile, renderTemplate, textFile, unitFile } from "./template";
  */
 export interface Program extends MachineFile {
   readonly name: string;
-  /** The file's object key in the cluster's S3 bucket. */
+  /** S3 object key from which EC2 instances download this file. */
   readonly key: string;
   /** Checksum of the content, as 64 hexadecimal digits. */
   readonly sha256: string;

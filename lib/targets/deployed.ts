@@ -32,8 +32,8 @@ export interface DeployedTarget {
   readonly route:
     ((outputs: ClusterOutputs, options: RouteOptions) => Promise<Tunnels | undefined>) | undefined;
   /**
-   * Runs `use` while holding the cluster's lock, so that no other command changes the cluster. Undefined for local and
-   * SSH clusters, whose locks need the definition.
+   * Runs `use` while holding an AWS cluster's lock, so that no other command changes the cluster. Undefined for local
+   * and SSH clusters, which cannot be locked without their definition (e.g. `cluster.yaml`).
    */
   readonly withLock:
     | (<T>(outputs: ClusterOutputs, options: OpenOptions, io: Progress, use: () => Promise<T>) => Promise<T>)

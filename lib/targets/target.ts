@@ -22,14 +22,18 @@ export interface DeploymentTarget {
   addStack(app: App): Promise<TerraformStack>;
   /** Returns a member's rendered configuration files, starting with the main one. */
   memberFiles(name: string): readonly MemberFile[];
-  /** Finds or downloads etcd and etcdutl for this machine, with the minor version that the definition asks for. */
-  findTools(signal: AbortSignal, withoutPackage?: boolean): Promise<EtcdTools>;
   /**
-   * Runs `use` with a {@link Deployment}, through which it can inspect or change the cluster.
+   * Finds or downloads etcd and etcdutl binaries that run on this machine and match the cluster's minor version.
    *
-   * @param mode `change` locks the cluster while `use` runs, even without a quorum; `read` takes no lock, and leaves
-   * nothing behind
-   * @throws {ExternalError} if another run has the lock
+   * @param withoutPackage do not fall back to Debian's or Ubuntu's etcd package. Ignored for local clusters.
+   */
+  findTools(signal: AbortSignal, withoutPackage?: boolean): Promise<EtcdTools>;
+  // The lock must work even without a quorum. The mode `read` must leave nothing behind.
+  /**
+   * Runs `use` with a {@link Deployment}, an object for inspecting or changing the cluster.
+   *
+   * @param mode `change` holds the cluster's lock while `use` runs; `read` takes no lock
+   * @throws {ExternalError} if another command holds the lock
    */
   open<T>(
     mode: "read" | "change",
@@ -37,13 +41,11 @@ export interface DeploymentTarget {
     io: Io,
     use: (deployment: Deployment) => Promise<T>,
   ): Promise<T>;
-  /**
-   * Runs `use` with the cluster's backup store, without locking the cluster. Opening the store must be fast, because
-   * `verify` calls this too.
-   */
+  // Opening the store must be fast, because `verify` calls this too.
+  /** Runs `use` with access to the cluster's stored backups. Does not lock the cluster. */
   withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T>;
   /**
-   * Returns the members' logs or, on AWS, the commands that show them. Needs neither the lock nor a quorum.
+   * Returns the members' logs or, on AWS, the commands that show them. Works without a quorum or locking.
    *
    * @throws {UsageError} if the member does not exist
    */
@@ -77,7 +79,8 @@ export interface OpenOptions extends DefinitionOptions, TimeLimit {
   /** Whether to lock a cluster on AWS against concurrent changes. This needs access to its bucket. @default true */
   readonly lock?: boolean | undefined;
   /**
-   * Name or address of the SSH machine from which backups are downloaded.
+   * Name or address of the machine to download a backup from. In a cluster deployed over SSH, several machines can hold
+   * a copy of the same backup.
    *
    * @default - any machine, provided that all intact copies are identical
    */
@@ -93,7 +96,7 @@ export interface OpenOptions extends DefinitionOptions, TimeLimit {
  * inside the callback of {@link DeploymentTarget.open}.
  */
 export interface Deployment {
-  /** Members whose machines do not respond to SSH, which {@link preflight} tolerates. Empty locally and on AWS. */
+  /** Members whose machines do not respond to SSH, which is not an error in itself. Empty locally and on AWS. */
   readonly unreachable: readonly UnreachableMember[];
   /** etcd's member list as an earlier command saved it; undefined on AWS, where Terraform's state has the members. */
   readonly savedMembers: ClusterState["listed"] | undefined;
@@ -109,8 +112,8 @@ export interface Deployment {
    */
   readRestore(): Promise<Restore | undefined>;
   /**
-   * Returns the action that cancels an interrupted restore and restarts the stopped members. Only AWS needs this
-   * action: other targets return {@link NO_WORK}, because `up` starts their stopped members anyway.
+   * Returns a task that, when run, cancels an interrupted restore and restarts the stopped members. Local and SSH
+   * clusters get a no-op ({@link NO_WORK}), because `up` starts their stopped members anyway.
    */
   cancelRestore(restore: Restore): Work;
   /**
@@ -129,7 +132,8 @@ export interface Deployment {
    */
   survey(request: SurveyRequest): Promise<Survey>;
   /**
-   * Returns the operations that a restore runs on the machines. Call {@link preflight} first.
+   * Returns an object with the steps for restoring a backup on the members' machines, such as stopping etcd. Call
+   * {@link preflight} first.
    *
    * @param findLeader returns the leader's endpoint, if a member responds
    */
@@ -147,8 +151,10 @@ export interface MemberCertificates {
   /** Names of the deployed members, including any that have since been removed from the definition. */
   readonly members: readonly string[];
   /**
-   * Installs renewed certificates from `pki/` without a restart, and returns the updated members and any problems. It
-   * never changes the CAs, or the host names that a member's certificate covers.
+   * Copies renewed certificates from the local `pki/` folder to the members, without restarting etcd. It cannot be used
+   * to change CAs or SANs.
+   *
+   * @returns the names of the updated members, and any problems
    */
   install(): Promise<{ readonly installed: readonly string[]; readonly problems: readonly Diagnostic[] }>;
 }
@@ -167,7 +173,7 @@ export interface SurveyRequest {
 /**
  * Which parts of the cluster the current command can change:
  * - `all`: the infrastructure and the members
- * - `removals`: it can only remove members; the user must deploy before any other change
+ * - `removals`: it can only remove members; other changes must wait until the user deploys the Terraform stack
  * - `infrastructure`: only Terraform's resources, because the members are unreachable or do not exist yet
  */
 type Scope =
@@ -180,8 +186,8 @@ export type Survey = Scope & {
   /** Names of the members to remove from etcd before Terraform destroys their EC2 instances. */
   readonly leaving: readonly string[];
   /**
-   * The etcd users with which members log in if authentication is on. Undefined if cdktf-etcd does not manage these
-   * users, and before the first deploy on AWS.
+   * The etcd users that the members' machines log in as, e.g. to take backups. Undefined if cdktf-etcd does not manage
+   * these users, and before the first deploy on AWS.
    */
   readonly users: MemberUsers | undefined;
   /**
@@ -206,11 +212,11 @@ export type Survey = Scope & {
  * description in a dry run, and before the confirmation prompt.
  */
 export interface Work<Input = void> {
-  /** Lines that describe this action's changes, which the user is asked to confirm. */
+  /** Lines of text that tell the user what will change, shown before the confirmation prompt. */
   readonly summary: readonly string[];
   /** Informational lines about this action, e.g. about downloads. They are shown, but need no confirmation. */
   readonly notes: readonly string[];
-  /** The Terraform resources that this action creates, updates, replaces or deletes. */
+  /** The resource changes in the Terraform plan that is about to be applied; empty if there is no such plan. */
   readonly resources: readonly PlannedChange[];
   readonly run: (input: Input) => Promise<void> | void;
 }

@@ -9,9 +9,10 @@ export const OUTPUTS_VARIABLE = "CDKTF_ETCD_OUTPUTS";
 /** Environment variable that sets how long the health check at the end of a deploy waits for a healthy cluster. */
 export const TIMEOUT_VARIABLE = "CDKTF_ETCD_TIMEOUT";
 
+// `up` saves the value for the next `cdktf synth`, so that the plan is empty if nothing has changed.
 /**
- * Environment variable through which Terraform passes a local cluster's `triggers_replace` value to `up`. `up` saves
- * the value for the next synthesis, so that the plan is empty if nothing has changed.
+ * Environment variable in which a local cluster's Terraform provisioner passes its `triggers_replace` value to the
+ * command that it runs, `cdktf-etcd up`.
  */
 export const TRIGGER_VARIABLE = "CDKTF_ETCD_TRIGGER";
 
@@ -25,7 +26,7 @@ export const STACK_ID_VARIABLE = "CDKTF_ETCD_STACK_ID";
 export const isRunByTerraform = (): boolean => process.env[TRIGGER_VARIABLE] !== undefined;
 
 /**
- * Terraform variable that allows a plan to delete members' instances and volumes. `up` and `roll` set it, because they
- * remove the members from etcd first.
+ * Terraform variable that turns off the checks against deleting a member's EC2 instance and data volume. The cdktf-etcd
+ * CLI sets it, because it removes the member from etcd first.
  */
 export const REMOVES_MEMBERS_VARIABLE = "cdktf_etcd_removes_members";

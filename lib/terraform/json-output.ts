@@ -62,7 +62,7 @@ export interface ResourceValues {
   readonly disable_api_termination?: boolean;
 }
 
-/** Phrase that identifies the warning about a stopped EC2 instance in Terraform's output. */
+/** Part of the Terraform warning "Member etcd-0 is not running", by which the CLI recognizes that warning. */
 export const NOT_RUNNING = "is not running";
 
 export interface TerraformDiagnostic {

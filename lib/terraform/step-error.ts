@@ -9,8 +9,8 @@ const VARIABLE = "CDKTF_ETCD_ERROR_FILE";
 const FILE = "step-error.txt";
 
 /**
- * Returns the environment variable that tells cdktf-etcd commands in Terraform provisioners where to save their error
- * message. It points to a file in `folder`.
+ * Returns an environment variable for Terraform that names an error file in `folder`. If a provisioner runs cdktf-etcd
+ * and fails, the error message is saved in that file.
  */
 export const stepEnvironment = (folder: string): NodeJS.ProcessEnv => ({ [VARIABLE]: resolve(folder, FILE) });
 

@@ -72,10 +72,8 @@ export const skipped = (reason: string, endpoint?: Endpoint): Finding => ({
 
 export const notApplicable = (reason: string): Finding => ({ ...skipped(reason), kind: "not-applicable" });
 
-/**
- * Creates the "could not be checked" finding for a security check, for example after a timeout. The report shows it as
- * a warning if no check has failed, and as skipped otherwise.
- */
+// The report shows this as a warning if no check has failed, and as skipped otherwise.
+/** Creates the result "could not be checked: REASON" for a security check that did not finish, e.g. after a timeout. */
 export const unfinished = (
   reason: string,
   remedy = "Check again, with a longer --call-timeout.",
@@ -119,7 +117,7 @@ export interface CheckContext extends HashOptions, ProbeOptions {
   readonly members: readonly CheckedMember[];
   /** IDs of the checks that the user has asked for by name. @default - none */
   readonly namedChecks?: readonly string[] | undefined;
-  /** The status and the member list from every endpoint. Resolves when all of these requests have ended. */
+  /** Each endpoint's replies to etcd's Status and MemberList requests. Resolves once all have succeeded or failed. */
   readonly facts: Promise<readonly MemberFacts[]>;
   readonly keys: TemporaryKeys;
   /** The prefix of all keys that the checks write; ends with a slash. */
@@ -162,12 +160,12 @@ export const areInDifferentClusters = (members: readonly RespondingMember[]): bo
 export const differentClusters: Finding = skipped("the endpoints belong to different clusters");
 
 /**
- * Converts a failed etcd request to a `failed` finding. Login and permission errors become `skipped` instead, because
- * the `authentication` check already reports them.
+ * Converts the error of an etcd request to a check result: `skipped` for a login or permission error, else `failed`.
  */
 export function requestFailure(what: string, problem: EndpointProblem): Finding {
   const { message, remedy, kind } = problem;
   const reason = `${what}: ${message}`;
+  // The `authentication` check already reports login and permission errors.
   return { ...(isAboutUser(kind) ? skipped(reason) : failed(reason, remedy)), kind };
 }
 
@@ -200,10 +198,10 @@ export async function checkAll(
   return (await Promise.all(findings)).flat();
 }
 
-/** The `skipped` finding that a check returns for a member whose status request failed. */
+/** The health check result "skipped: does not respond", for a member whose status request failed. */
 export const noResponse: Finding = { ...skipped("does not respond"), kind: "no-status" };
 
-/** Whether the status request failed for a reason other than authentication or permissions. */
+/** Whether a member failed to answer a status request. A login or permission error counts as an answer. */
 export const isSilent = (status: StatusAnswer): boolean => !status.ok && !isAboutUser(status.problem.kind);
 
 /**
@@ -221,8 +219,8 @@ export function checkEach(
 }
 
 /**
- * Wraps `check` as a health check's `run` function, which calls it once with all responding members. If no member
- * responds, the result is a `skipped` finding.
+ * Builds a cluster-wide health check, which calls `check` once with the members that respond. If none responds, the
+ * check is reported as skipped.
  */
 export function checkTogether(
   check: (members: RespondingMember[], context: CheckContext) => Finding[] | Promise<Finding[]>,

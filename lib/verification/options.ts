@@ -12,7 +12,7 @@ export type ClusterEndpoints =
       readonly expectation?: undefined;
     }
   | {
-      /** A description of how the cluster should look, including each member's endpoint to connect to. */
+      /** The expected members and configuration to check the cluster against, including the members' endpoints. */
       readonly expectation: ClusterExpectation;
       readonly endpoints?: undefined;
     };
@@ -168,16 +168,16 @@ export interface ClusterExpectation {
   /** Whether etcd authentication should be enabled (`true`) or disabled (`false`). @default - not compared */
   readonly auth?: boolean | undefined;
   /**
-   * Whether configuration changes are still waiting for a rolling update (the `roll` command). If so, a mismatch in
-   * {@link auth} or {@link release} is a warning instead of a failure.
+   * Whether the members still need a rolling update (`cdktf-etcd roll`). If so, an unexpected etcd {@link release} or
+   * {@link auth} setting is a warning instead of a failure.
    * @default false
    */
   readonly isRollPending?: boolean | undefined;
   /** Whether `cdktf-etcd pki` has issued the members' certificates. @default - unknown */
   readonly hasManagedPki?: boolean | undefined;
   /**
-   * Returns the client certificate and key for testing whether etcd's HTTP gateway rejects anonymous requests. The
-   * certificate must have no common name.
+   * Returns a client certificate without a common name (CN), and its key. Used to test that etcd's HTTP gateway rejects
+   * anonymous requests.
    * @default - the certificate in `tls`, if it has no common name
    */
   readonly gatewayClient?: (() => Pick<TlsOptions, "cert" | "key"> | undefined) | undefined;

@@ -42,7 +42,7 @@ export interface CheckResult {
   readonly endpoint: string | undefined;
   readonly reason: string;
   readonly remedy: string | undefined;
-  /** Whether this is a failure that waiting cannot fix. */
+  /** Whether the health check failed in a way that waiting and retrying cannot fix. */
   readonly permanent: boolean;
 }
 

@@ -207,8 +207,8 @@ function withFinalOutcomes(runs: readonly CheckRun[], { strict = false }: Verify
 }
 
 /**
- * Replaces the message "does not respond" with "requires a user who can read the status" for members that returned a
- * login or permission error.
+ * Corrects the message of checks that were skipped because of a login or permission error: "does not respond" becomes
+ * "requires a user who can read the status".
  */
 async function explainSkipped(findings: readonly Finding[], { facts }: CheckContext): Promise<Finding[]> {
   const rejecting = (await facts).filter(({ status }) => !status.ok && isAboutUser(status.problem.kind));

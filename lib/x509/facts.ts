@@ -18,10 +18,7 @@ export const expiresAt = (certificate: X509Certificate): Date => new Date(certif
 /** How far the start of an issued certificate's validity is backdated, in case the issuing machine's clock is ahead. */
 export const BACKDATED_MS = 3_600_000;
 
-/**
- * Returns a certificate's lifetime in milliseconds, not counting the hour by which cdktf-etcd backdates it. A
- * certificate that is valid for under 61 minutes is treated as not backdated.
- */
+/** Returns a certificate's lifetime in milliseconds, not counting the hour by which cdktf-etcd backdates it. */
 export function lifetimeOf(certificate: X509Certificate): number {
   const validMs = +expiresAt(certificate) - +validFrom(certificate);
   // cdktf-etcd never issues a certificate for less than a minute, so it did not backdate one that is this short.

@@ -22,8 +22,8 @@ export interface FileProblem extends Diagnostic {
   /** The file's path. Set only if the problem is that the file does not exist. */
   readonly path?: string;
   /**
-   * The error message in two parts: the file (`--key client.key`) and what is wrong with it (`does not exist`). Absent
-   * for messages that do not have this form.
+   * The error message split into the file (`title`, e.g. `--key client.key`) and what is wrong with it (`fault`, e.g.
+   * `does not exist`). Absent if the message cannot be split like this.
    */
   readonly about?: { readonly title: string; readonly fault: string };
 }

@@ -82,11 +82,10 @@ async function verify(options: VerifyCommandOptions, signal: AbortSignal): Promi
   return exitCode;
 }
 
-/**
- * Parses the options of `verify`, and verifies the cluster. An invalid option rejects the promise instead of throwing
- * synchronously, so that the caller writes it to the `--report` files like any other failure.
- */
+/** Parses the options of the `verify` command, and runs the cluster's health checks. */
 async function parseAndVerify(options: VerifyCommandOptions, signal: AbortSignal): Promise<Verification> {
+  // This function is async so that an invalid option rejects the promise. The caller then writes the error to the
+  // `--report` files like any other failure.
   const checks = parseChecks(options);
   const skip = splitList(options.skip ?? "");
   const parsed = { ...options, checks, skip, waitMs: parseWait(options), afterDeploy: options.postDeploy };

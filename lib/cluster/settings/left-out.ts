@@ -22,7 +22,7 @@ export const UNSUPPORTED_FLAG = {
 };
 
 /**
- * Whether cdktf-etcd sets this etcd flag itself, from other keys of the definition.
+ * Whether cdktf-etcd computes this etcd flag itself from the cluster definition, as it does for `--data-dir`.
  *
  * @param key in any spelling: `dataDir`, `data-dir`, `--data-dir` or `ETCD_DATA_DIR`
  */

@@ -3,13 +3,10 @@ import { etcdNames, SETTING_KEYS } from "./index";
 
 export const GATEWAY_CERTIFICATE = "gateway certificate";
 
-/**
- * Name of the pseudo-setting that holds the hash of an EC2 instance's user data. It is compared along with real
- * settings like `aws.instanceType`, so that a plan also detects changed user data.
- */
+/** Key under which a member's settings hold the hash of its EC2 user data, so that changed user data is detected. */
 export const USER_DATA = "user data";
 
-/** Maps etcd's metrics and TLS environment variables to the setting names shown in plans, e.g. `tls.peer.caFile`. */
+/** Maps etcd's metrics and TLS environment variables to the names that users see, e.g. `tls.peer.caFile`. */
 const OTHER_KEYS: Readonly<Record<string, string>> = {
   // Member names, addresses and the member list are left out, because changes to them are detected separately.
   ETCD_LISTEN_METRICS_URLS: "etcd.metricsPort",

@@ -18,11 +18,10 @@ export interface SettingRow<V, I = V> {
 }
 
 /**
- * Defines an etcd setting that users can set under `etcd.settings`, and returns its entry for the `SETTINGS` table. The
- * doc comment on that entry becomes the setting's user documentation.
+ * Declares an option that users can set under `etcd.settings`, such as `heartbeatInterval`.
  *
- * @param names the setting's environment variable, e.g. `ETCD_HEARTBEAT_INTERVAL`. If the name depends on the etcd
- * release, build the names with a helper such as {@link variable}.
+ * @param names etcd's environment variable for it, e.g. `ETCD_HEARTBEAT_INTERVAL`. For a name that depends on the etcd
+ * release, see {@link variable}.
  */
 export function setting<V, I>(
   names: `ETCD_${string}` | EtcdName | readonly EtcdName[],
@@ -30,6 +29,7 @@ export function setting<V, I>(
   options: Pick<SettingRow<V, I>, "format" | "ownDefault" | "localDefault"> = {},
 ): SettingRow<V, I> {
   const all = typeof names === "string" ? variable(names) : names;
+  // The result is an entry of `SETTINGS`. The doc comment on that entry becomes the setting's user documentation.
   return { type, ...options, names: [all].flat() };
 }
 
@@ -67,7 +67,7 @@ export function promotedVariable(name: string, since = OLDEST_SUPPORTED_RELEASE)
   return [variable(`ETCD_EXPERIMENTAL_${name}`, since, "3.5"), variable(`ETCD_${name}`, "3.6.0")];
 }
 
-/** Returns how a setting is passed to etcd: as the variable `name` in 3.5, and the feature gate `gate` since 3.6. */
+/** Names an etcd option that is the environment variable `name` in etcd 3.5, and the feature gate `gate` since 3.6. */
 export function variableThenGate(
   name: `ETCD_${string}`,
   gate: string,

@@ -109,13 +109,13 @@ export function addCertificateCheck(
 }
 
 /**
- * Adds Terraform locals that compare the deployed members' CAs with those in the local `pki/` folder. The CAs from the
- * previous step of a CA rotation also count as a match.
+ * Adds Terraform locals that check whether the deployed members trust the same CAs as the local `pki/` folder.
  *
  * @returns a Terraform expression: `""` if the CAs match, or else the paths of the CA files, for an error message
  */
 function addCaComparison(scope: Construct, cluster: AwsCluster, deployedCaDigests: string): string {
   const { clientCa, peerCa, previousCasFile } = pkiLayout(cluster);
+  // The CAs from the previous step of a CA rotation also count as a match.
   // Each step of a rotation only works with members that have the step before it.
   const present = addExpressionLocal(scope, "ca_digest_in_project", caDigest(scope, cluster));
   const previous = addExpressionLocal(scope, "ca_digest_before_rotation", digestOf(scope, previousCasFile));

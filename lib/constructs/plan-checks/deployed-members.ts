@@ -115,10 +115,7 @@ export class DeployedMembers extends Construct {
     });
   }
 
-  /**
-   * Fails the plan of a deployed cluster if a tag of an EC2 instance is "known after apply". Such a tag would make
-   * Terraform defer the safety checks that read tags until apply.
-   */
+  /** Makes `terraform plan` fail for a deployed cluster if a tag of an EC2 instance is "known after apply". */
   addKnownTagsCheck(instances: readonly Instance[]): void {
     // The tags of a cluster.yaml are plain text.
     if (this.cluster.stackOption === undefined) return;
@@ -126,6 +123,7 @@ export class DeployedMembers extends Construct {
     // An aspect can add tags until synthesis.
     const values = Lazy.anyValue({ produce: () => instances.map(tagsOf) });
     const zero = `min(0, length(sha1(jsonencode(${addLocal(this, "tag_values", values)}))))`;
+    // An unknown tag would make Terraform defer the safety checks that read tags until apply.
     // One unknown value makes all tags unknown, including REPLACES_TAG. Conditions cannot test for unknown values, so
     // this check uses a `count`, which Terraform requires to be known.
     new DataAwsPartition(this, "tags_of_a_running_cluster_must_be_known", {
@@ -319,12 +317,13 @@ export class DeployedMembers extends Construct {
   }
 
   /**
-   * Returns a postcondition that fails the plan if it would create a new network interface for a member that already
-   * has an instance. This catches a renamed or moved construct, for which Terraform would delete and recreate all
-   * resources in spite of `prevent_destroy`.
+   * Returns a Terraform postcondition for a member's network interface, which fails a plan that would create an already
+   * deployed member from scratch.
    */
   interfaceCondition({ name }: Member): Postcondition {
     return {
+      // This catches a renamed or moved construct, for which Terraform would delete and recreate all resources in spite
+      // of `prevent_destroy`.
       condition: `\${!contains([for instance in ${this.instances} : instance.id], lookup(self.tags, "${REPLACES_TAG}", ""))}`,
       errorMessage: `Member ${name} already has an instance, but this deploy would create the member again, and could delete its data. Undo the change of its network, or of the ID or scope of the EtcdCluster. If the cluster was deployed with a different Terraform state, use that state: see docs/aws.md#the-state of cdktf-etcd.`,
     };

@@ -52,7 +52,10 @@ export class ZoneChecks extends Construct {
     };
   }
 
-  /** Returns the postcondition that a subnet's zone offers the instance type, or none if the subnet has no members. */
+  /**
+   * Returns a Terraform postcondition that EC2 offers the members' instance type in the subnet's availability zone. The
+   * list is empty for a subnet without members.
+   */
   instanceTypeConditions({ cidr }: AwsSubnet): Postcondition[] {
     const { aws, members } = this.cluster;
     if (!members.some(({ subnet }) => subnet.cidr === cidr)) return [];

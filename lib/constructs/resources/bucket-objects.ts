@@ -35,10 +35,8 @@ export const NOT_FOUND = "not found";
 /** Placeholder for the `source_hash` of a certificate or key that is not issued yet, because this is a dry run. */
 const NOT_ISSUED = "not issued yet";
 
-/**
- * CDKTF context key under which a dry run lists the certificate files that a real run would create. The Terraform plan
- * then shows these certificates and their private keys as new, instead of failing on missing files.
- */
+// The Terraform plan shows these certificates and their private keys as new, instead of failing on missing files.
+/** CDKTF context key for the list of certificate files that are missing because a dry run does not create them. */
 export const PLANNED_FILES = "cdktf-etcd:plannedFiles";
 
 export const plannedFiles = (scope: Construct): readonly string[] =>
@@ -105,7 +103,7 @@ interface TlsObject {
   readonly file: string;
   /** Whether the certificate's private key is missing locally. If so, Terraform does not update the S3 object. */
   readonly lacksLocalKey: boolean;
-  /** Conditions that the uploaded object must meet. @default [] */
+  /** Terraform postconditions for the S3 object that holds this certificate or key. @default [] */
   readonly postcondition?: Postcondition[];
 }
 
@@ -171,10 +169,10 @@ export function addProgramObjects(scope: Construct, storage: Storage): S3Object 
 }
 
 /**
- * Adds resources that download and verify the etcd release tarball, and upload it to S3, if `etcd.source` is `bucket`.
- * Tarballs uploaded earlier are kept while deployed members use them.
+ * Adds resources that download etcd's release tarball, verify it, and upload it to S3. The current release is only
+ * uploaded if `etcd.source` is `bucket`.
  *
- * @param options.deployedKeys Terraform expression for the keys of the tarballs that deployed members install
+ * @param options.deployedKeys Terraform expression for the S3 keys of tarballs to keep, because members still use them
  */
 export function addTarballObjects(
   scope: Construct,

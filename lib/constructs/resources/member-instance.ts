@@ -207,10 +207,7 @@ export class MemberInstance extends Construct {
     };
   }
 
-  /**
-   * Returns the EC2 instance's `ignore_changes` entry for volume tags: `volume_tags` if an AWS provider of the stack
-   * has `default_tags`, otherwise `volume_tags["Name"]`.
-   */
+  /** Returns the EC2 instance's `ignore_changes` entry that prevents a perpetual Terraform diff in `volume_tags`. */
   private ignoredVolumeTags(): string {
     // The provider reads the tags of all attached volumes into that one map, but leaves out its default tags. This
     // would cause a perpetual diff, or remove tags from the data volume.

@@ -28,7 +28,10 @@ export interface MemberRoleProps {
   readonly cluster: AwsCluster;
   readonly member: AwsMember;
   readonly network: Network;
-  /** IAM policy documents (JSON) that deny access to the bucket from outside the VPC. The keys are subnet CIDRs. */
+  /**
+   * IAM policy documents (JSON) that deny access to the cluster's S3 bucket from outside the VPC. A member's role gets
+   * the ones listed under the CIDR of its subnet.
+   */
   readonly restrictions: ReadonlyMap<string, string[]>;
   readonly storage: Storage;
   /** Trust policy of the role. */

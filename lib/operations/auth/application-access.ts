@@ -33,11 +33,10 @@ interface Need {
 }
 
 /**
- * Returns the etcd endpoints and credentials for Kubernetes or Patroni. If cdktf-etcd manages the application's
- * certificate, also warns about a missing etcd user or missing permissions.
+ * Returns the endpoints and credentials with which Kubernetes or Patroni connects to etcd. May warn that the
+ * application's etcd user or permissions are missing.
  *
- * @param application the application to configure. Patroni needs a password and access to a key prefix; kube-apiserver
- * and k3s need the role root.
+ * @param application the application to configure
  * @throws {UsageError} if the selected certificate or user is unsuitable, e.g. the administrator's
  * @throws {ExternalError} if the certificate has to be issued first; the error lists the commands to run
  */
@@ -55,6 +54,8 @@ export async function applicationConfiguration(
   if (isPatroni) warnIfGatewayIsOff(cluster, deployed);
   if (deployed.tls === undefined || given.cert !== undefined) return clientConfiguration(options);
 
+  // Access is only checked if cdktf-etcd manages the application's certificate. Patroni needs a password and access to
+  // a key prefix; kube-apiserver and k3s need the role root.
   const { client = OPERATOR, user = client } = given;
   const leaf = applicationLeaf(application, client, user, deployed);
   const asOperator = { cluster: given.cluster, stack: given.stack, deployed };
@@ -87,10 +88,7 @@ function warnIfGatewayIsOff(cluster: Cluster | undefined, { tls }: ClusterOutput
  *
  * @param client the name of the certificate
  * @param user the application's etcd user
- * @throws {UsageError} in any of these cases:
- * - `client` or `user` is a reserved name such as `root`, or `client` is not a valid name
- * - cdktf-etcd does not manage the cluster's CA
- * - the application is Kubernetes, which logs in by common name, and the certificate has none
+ * @throws {UsageError} if cdktf-etcd cannot provide a usable certificate, e.g. for a reserved name such as `root`
  */
 function applicationLeaf(application: Application, client: string, user: string, deployed: ClusterOutputs) {
   const layout = pkiLayout(deployed);
@@ -104,6 +102,7 @@ function applicationLeaf(application: Application, client: string, user: string,
 
   checkClientNames([client]);
   const leaf = clientLeaf({ layout, projectDir: "." }, client);
+  // Kubernetes logs in with the certificate's common name.
   if (application !== "patroni" && !leaf.hasCommonName) {
     throw new UsageError(`${leaf.certFile} has no common name, so ${application} cannot log in with it`, {
       remedy:

@@ -61,7 +61,7 @@ export interface GrantReport {
   readonly isAuthEnabled: boolean;
   readonly steps: readonly GrantStep[];
   readonly users: readonly { readonly user: string; readonly roles: readonly Role[] }[];
-  /** All etcd users who can write all or nearly all keys, even if the report is about a single user. */
+  /** The cluster's etcd users who can write all or nearly all keys. Filtering by user does not affect this list. */
   readonly fullAccess: readonly FullAccess[];
 }
 

@@ -150,8 +150,9 @@ function grantCommands(leaf: LeafPlan, exists: boolean, present: GrantReport | u
 }
 
 /**
- * Enables etcd authentication after a restore, if the definition has `auth: true`. Warns about users and roles that
- * clients changed while authentication was still off, and throws if such a user has the role root.
+ * Enables etcd authentication after a restore, if the cluster definition has `auth: true`.
+ *
+ * @throws {ExternalError} if that fails, or if a client made a user root while authentication was still off
  */
 async function applyToRestored(backup: Authentication | undefined, cluster: Cluster, context: BackupContext) {
   const { withClient } = context;
@@ -174,6 +175,7 @@ async function applyToRestored(backup: Authentication | undefined, cluster: Clus
     });
   });
 
+  // This also warns about users and roles that clients changed while authentication was still off.
   const newRoots = backup && now && reportChanges(backup, now, cluster, context);
   const errors = [newRoots, conflict].filter((error) => error !== undefined);
   if (errors.length > 0) {

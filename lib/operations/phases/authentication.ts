@@ -41,7 +41,7 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
   return { ...NO_WORK, summary, run, ...(switches && { needsConsent: true }) };
 };
 
-/** Returns a task that enables authentication in a new cluster once its members have started. */
+/** Returns the deployment step that enables etcd authentication in a new cluster once its members have started. */
 const enableInNewCluster = (machines: Machines | undefined, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
   // No confirmation is needed: there are no clients yet that could be locked out.
@@ -114,10 +114,10 @@ async function otherUsers(client: ClusterClient, { cluster, io }: ChangeContext)
 }
 
 /**
- * Enables or disables etcd authentication to match the definition. If new etcd users or permissions have appeared since
- * the plan was printed, asks for confirmation before enabling it.
+ * Enables or disables etcd authentication, as the cluster definition says. Before enabling it, asks for confirmation if
+ * etcd has users or permissions that the operator has not been shown yet.
  *
- * @param shown the lines of the printed plan
+ * @param shown the lines about users and permissions that were printed earlier
  */
 async function applyAsShown(shown: string[], client: ClusterClient, context: ChangeContext): Promise<void> {
   const { cluster, io } = context;

@@ -6,10 +6,7 @@ import { NO_WORK } from "../../targets/target";
 import { releaseChangeOf } from "./etcd-version";
 import type { Phase, PhaseWork } from "./phase";
 
-/**
- * Phase of `up` and `roll` that takes a backup before a risky change: if etcd's minor version changes, or if a running
- * member's data files have been deleted. Only a restore could undo such a change.
- */
+/** The step of `cdktf-etcd up` and `roll` that takes a backup before a risky change, such as a minor etcd upgrade. */
 export const backupFirst: Phase = (survey, { backUp }) => {
   const { scope, machines, clusterState, steps } = survey;
   if (scope === "infrastructure") return NO_WORK;
@@ -26,6 +23,7 @@ export const backupFirst: Phase = (survey, { backUp }) => {
     const restarts = !hasUnreachable(clusterState) && steps.some(({ kind }) => kind === "restart");
     return restarts && isUpgrade(clusterState) ? BACK_UP_LATER : NO_WORK;
   }
+  // Only a restore could undo a change of etcd's minor version, or the loss of a member's data.
   if (releaseChangeOf(survey)?.needsBackup === true) return backUpNow("before-upgrade");
   // Members that run with deleted files may have the only copy of the data.
   return hasDeletedFiles(clusterState) ? backUpNow("regular") : NO_WORK;

@@ -1,8 +1,8 @@
 import type { Phase } from "./phase";
 
 /**
- * Phase of `up` and `roll` that cleans up leftovers, e.g. of removed members, and then reads the cluster's new outputs,
- * such as its endpoints.
+ * The deployment step that cleans up, e.g. after removed members, and then reads the cluster's updated outputs, such as
+ * its endpoints.
  */
 export const cleanUp: Phase = ({ preparation }) => ({
   ...preparation.cleanUp,

@@ -19,16 +19,16 @@ export type Phase = (survey: CheckedSurvey, context: ChangeContext) => PhaseWork
 
 export interface PhaseWork extends Work<RunState> {
   /**
-   * Whether the user must confirm this phase's changes before they are applied.
+   * Whether to ask the user for confirmation before this part of a deployment runs.
    *
-   * @default - true if `summary` or `resources` is not empty, unless the cluster is local
+   * @default - true if it lists changes in `summary` or `resources`, unless the cluster is local
    */
   readonly needsConsent?: boolean;
 }
 
 /**
- * The input of each phase of `up` or `roll`: the cluster's observed state, and the planned member changes (`steps`),
- * which have passed the safety checks in `changes/guards.ts`.
+ * A cluster's current state and its planned changes (`steps`), such as adding or restarting a member. The changes have
+ * passed the safety checks in `changes/guards.ts`.
  */
 export type CheckedSurvey = Survey & { readonly steps: readonly Step[]; readonly preparation: Preparation };
 
@@ -71,7 +71,7 @@ export interface Outcome {
   outputs?: ClusterOutputs | undefined;
   /** Whether `up` or `roll` has started or changed members of an existing cluster. */
   hasChangedMembers?: boolean | undefined;
-  /** Size of the largest member database, used to extend timeouts. Only set if members were started or changed. */
+  /** Size of the largest etcd database, so that timeouts can grow with it. Unset if the command changed no member. */
   databaseBytes?: number | undefined;
   /** Whether etcd authentication must still be set to match the definition, e.g. because no quorum was reachable. */
   isAuthPending?: boolean | undefined;

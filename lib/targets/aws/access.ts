@@ -12,7 +12,7 @@ import type { SsmTunnels } from "./session-manager/tunnels";
 
 interface AwsAccessOptions extends Pick<OpenOptions, "user"> {
   readonly signal: AbortSignal;
-  /** Reads the outputs from Terraform's state. */
+  /** Reads the cluster's outputs from Terraform's state; undefined if it has none. */
   readonly readOutputs: () => Promise<ClusterOutputs | undefined>;
 }
 

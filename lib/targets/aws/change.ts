@@ -34,7 +34,7 @@ export interface AwsChange {
 
 export const ALLOW_REMOVALS = `-var=${REMOVES_MEMBERS_VARIABLE}=true`;
 
-/** Returns the advice for the user if the members cannot be reached. */
+/** Returns advice for when this computer cannot reach the members on AWS, e.g. to enable Session Manager. */
 export function accessAdvice({ outputs }: AwsAccess): string {
   const advice = `run ${quotedCommand("roll")} on a machine that can reach them`;
   return outputs.aws?.sessionManager === true ? advice : `${advice}, or set aws.sessionManager: true`;
@@ -80,10 +80,10 @@ export function prepareChange(
 }
 
 /**
- * Returns the tasks that `cdktf-etcd roll` runs for members that were deleted from the definition: stop their EC2
- * instances, then tell the user to delete those instances by deploying the stack.
+ * Plans the AWS side of removing members: stop their EC2 instances, then tell the user to deploy the stack, which
+ * deletes them.
  *
- * @param hasOtherSteps whether other changes are pending too; if so, the user is also told to run `roll` again
+ * @param hasOtherSteps whether other changes are pending, for which the user must run `cdktf-etcd roll` again
  */
 function prepareRemoval(change: AwsChange, hasOtherSteps: boolean): Preparation {
   const { leaving } = change.planned;

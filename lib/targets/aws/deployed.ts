@@ -24,7 +24,10 @@ const BLOCKED: ProblemKind[] = ["refused", "timed-out", "disconnected", "unknown
 /** TLS errors that may come from a firewall or VPN that intercepts TLS, rather than from etcd. */
 const INSPECTED: ProblemKind[] = ["tls", "speaks-tls", "speaks-plain-text", "server-certificate-unknown-ca"];
 
-/** Whether a status request is known to have reached etcd. False for errors that a firewall or VPN can also cause. */
+/**
+ * Whether etcd itself answered a status request, even with an error. False for errors that a firewall or VPN could have
+ * caused, such as a timeout.
+ */
 export const isFromEtcd = ({ problem }: EndpointStatus): boolean =>
   problem === undefined || !(isOutOfReach(problem.kind) || [...BLOCKED, ...INSPECTED].includes(problem.kind));
 

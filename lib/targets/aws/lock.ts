@@ -28,10 +28,10 @@ export class BucketLock {
   private constructor(private readonly bucket: BucketClient) {}
 
   /**
-   * Takes the lock, and keeps renewing it. The caller must release the lock.
+   * Locks the cluster against other commands with an S3 object, and renews the lock until the caller releases it.
    *
-   * @returns undefined if the bucket does not exist, so that a deploy can create it again
-   * @throws {ExternalError} if another run has the lock, or it cannot be read or written
+   * @returns undefined if the cluster's S3 bucket does not exist
+   * @throws {ExternalError} if another command has the lock, or it cannot be read or written
    */
   static async take(address: BucketAddress, progress: Progress): Promise<BucketLock | undefined> {
     // Without the signal, so that an interrupted run can release the lock.
@@ -40,6 +40,7 @@ export class BucketLock {
       await lock.acquire(progress);
     } catch (error) {
       if (!(error instanceof ExternalError) || !(error.cause instanceof Error)) throw error;
+      // A missing bucket is not an error, so that a deploy can create it again.
       if (error.cause.name === "NoSuchBucket") return undefined;
       const advice = isTransient(error.cause) ? CHECK_NETWORK : NEEDED_CREDENTIALS;
       throw new ExternalError(`cannot lock the cluster: ${error.message}`, {

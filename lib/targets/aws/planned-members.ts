@@ -117,10 +117,10 @@ function refuseDataLoss(ofCluster: Changes, isWanted: (name: string) => boolean)
 }
 
 /**
- * Returns the Terraform plan's entry for the EBS volume attachment of the member `name`, which is being removed. If the
- * member has no EC2 instance, returns the entry for its network interface.
+ * Finds the EBS volume attachment of the member `name` in a Terraform plan, or its network interface if it has no EC2
+ * instance.
  *
- * @see {@link LeavingMember.guard} for how this resource blocks `cdktf deploy` until the member has left etcd
+ * @see {@link LeavingMember.guard}
  */
 function guardOf(name: string, ofCluster: Changes, all: Changes): Changes[number] | undefined {
   const ofMember = ofCluster.filter(({ change }) => memberOf(change.before) === name);
@@ -132,11 +132,9 @@ function guardOf(name: string, ofCluster: Changes, all: Changes): Changes[number
   );
 }
 
-/**
- * Throws if a plan swaps too many members for new ones at once. The old members are removed before the new ones are
- * created, so too few members would hold the data in between.
- */
+/** Throws if a Terraform plan swaps so many members for new ones that fewer than a quorum would keep their data. */
 export function refuseExchange({ wanted, staying, leaving, instanceCount }: PlannedMembers): void {
+  // The old members are removed before the new ones are created, so only those that stay hold the data in between.
   if (leaving.length > 0 && staying.length < quorum(Math.min(instanceCount, wanted.length))) {
     throw new UsageError(
       `cannot exchange ${joinAnd(leaving.map(({ name }) => name))} for new members at once: too few members would have the data`,

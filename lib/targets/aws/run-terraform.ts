@@ -84,10 +84,9 @@ function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
 }
 
 /**
- * Synthesizes the cluster's stack, and runs `terraform init`. A stack from the user's own CDKTF app is already
- * synthesized, and is only initialized.
+ * Synthesizes the cluster's stack (unless the user's own CDKTF app has done so), and runs `terraform init`.
  *
- * @param plannedFiles certificate files to treat as existing in a dry run, because a real run would have created them
+ * @param plannedFiles certificate files that may be missing, because a dry run does not create them
  * @returns the stack, and any warnings from synthesizing it
  * @throws {UsageError} if TF_WORKSPACE selects a non-default workspace for a stack that cdktf-etcd generates
  * @throws {ExternalError} if Terraform is missing, fails or was interrupted
@@ -145,7 +144,7 @@ function removeRunFolder(folder: string, onLine: (line: string) => void): void {
 /**
  * Runs `terraform init` for a stack that the user's own CDKTF app has synthesized, and returns the Terraform runner.
  *
- * @throws {UsageError} if the stack is outdated, because certificates were created or fixed after its synthesis
+ * @throws {UsageError} if `cdktf synth` must run again, because it ran before the certificates were ready
  */
 async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSession): Promise<Terraform> {
   const { verbose = false } = options;
@@ -153,6 +152,7 @@ async function initOwnStack(cluster: AwsCluster, { options, io, defer }: AwsSess
   const folder = folderOf(cluster);
 
   const { validatePki } = await import("../../pki/validate.js");
+  // The stack is outdated if certificates were created or fixed after its synthesis.
   if (validatePki(cluster).length < cluster.stack!.certificateProblems) {
     throw new UsageError(`${folder} was synthesized with missing or invalid certificates`, {
       remedy: "run `npx cdktf synth`, then the same command again",

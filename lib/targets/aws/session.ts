@@ -32,13 +32,11 @@ export class AwsSession {
     }
   }
 
-  /**
-   * Starts the session: remembers the cluster's Terraform output and, in `change` mode, takes the cluster's lock in S3.
-   * Takes no lock with `--no-lock`, or before the first deploy has created the bucket.
-   */
+  /** Stores the cluster's Terraform output and, in `change` mode, takes a lock in S3 against concurrent changes. */
   async open(mode: "read" | "change", output: unknown): Promise<void> {
     this.output = output;
     this.bucket = parseOutputs(output)?.aws;
+    // No lock is taken with `--no-lock`, or before the first deploy has created the bucket.
     if (mode === "change" && this.options.lock !== false && this.bucket !== undefined) {
       this.lock = await BucketLock.take(this.bucket, this.io);
     }

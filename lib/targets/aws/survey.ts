@@ -117,11 +117,9 @@ function kindOf(command: "up" | "roll", access: AwsAccess, { leaving }: PlannedM
   return leaving.length > 0 ? "removal" : "roll";
 }
 
-/**
- * Returns the state (no members) and the pending work of an AWS cluster that is not deployed yet. The only work is to
- * apply the Terraform plan, because the new EC2 instances form the cluster by themselves.
- */
+/** Describes the first deploy of an AWS cluster: no members exist yet, and the only task is `terraform apply`. */
 function surveyFirstDeploy(stack: Stack, { hasChanges, resources, summary }: Plan): Survey {
+  // The new EC2 instances form the cluster by themselves.
   const run = () => (hasChanges ? stack.terraform.apply() : undefined);
   const infrastructure = { summary: [], notes: [summary], resources, run };
   return {

@@ -20,8 +20,7 @@ interface SynthesizedStack {
  * Synthesizes the cluster's stack to a new folder, so that other deploys and `cdktf synth` cannot change the files
  * while Terraform runs.
  *
- * @param plannedFiles certificate files that do not exist yet, because this is a dry run. The plan shows them as new
- * instead of failing: see {@link PLANNED_FILES}.
+ * @param plannedFiles in a dry run, the certificate files that a real run would create; see {@link PLANNED_FILES}
  */
 export async function synthesizeRun(
   cluster: AwsCluster,
@@ -33,6 +32,7 @@ export async function synthesizeRun(
   ignoreInGit(join(output, "runs"));
   // The folder is nested as deep as `cdktf.out/stacks/NAME`, so that relative paths in the state stay valid.
   const folder = await mkdtemp(join(output, "runs", `${stackId(cluster)}-`));
+  // The planned files do not exist yet. This context makes the plan show them as new, instead of failing.
   const app = new App({ outdir: output, context: { ...context, [PLANNED_FILES]: plannedFiles } });
   const stack = new AwsStack(app, cluster);
   const manifest = app.manifest.forStack(stack);

@@ -10,9 +10,9 @@ import { readRecord, readRecords } from "./process/record";
 export interface CurrentEtcd {
   /** The oldest etcd release that a member runs. If all are stopped, the oldest that one of them ran last. */
   readonly release: string;
-  /** Path of the etcd binary that the members run, or ran last. The file may no longer exist. */
+  /** Path of the etcd binary that has {@link release}. The file may no longer exist. */
   readonly etcd: string;
-  /** Whether a member is running, and its etcd binary on disk is unchanged since that member started. */
+  /** Whether the etcd binary on disk is still the one that a running member started with. False if none is running. */
   readonly isUnchanged: boolean;
   /** The oldest etcd release among all members, including stopped ones. It determines the cluster version. */
   readonly dataRelease: string;

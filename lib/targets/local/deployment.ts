@@ -138,7 +138,7 @@ export class LocalDeployment implements Deployment {
     };
   }
 
-  /** Returns a certificate installer that does nothing, because local members read the original certificate files. */
+  /** Returns a no-op certificate installer: members run on this machine, so no files need to be copied to them. */
   certificates(): MemberCertificates {
     const { members } = this.options.deployed ?? this.cluster;
     return {
@@ -180,13 +180,11 @@ export class LocalDeployment implements Deployment {
   }
 }
 
-/**
- * Throws if the certificates, keys or CA files that the user has supplied are invalid. Without this check, a wrong CA
- * file would be taken for a change of CA, which restarts all members at once.
- */
+/** Throws if the certificates, keys or CA files that the user has supplied are invalid. */
 function checkSuppliedTlsFiles({ tls, members }: LocalCluster): void {
   if (tls === undefined || tls.pkiFolder !== undefined) return;
   const files = members.flatMap(({ name }) => [tlsFilesOf(tls.client, name), tlsFilesOf(tls.peer, name)]);
+  // Without this check, a wrong CA file would be taken for a change of CA, which restarts all members at once.
   const [problem] = [...files, tls.operator].flatMap(({ caFile, certFile, keyFile }) =>
     tlsProblems({ ca: readPemFile(caFile), cert: readPemFile(certFile), key: readPemFile(keyFile) }),
   );

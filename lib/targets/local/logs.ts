@@ -41,7 +41,7 @@ export async function* readLog(
   }
 }
 
-/** Returns the byte offset at which the last `count` lines of a file begin, within its last `TAIL_BYTES`. */
+/** Returns the byte offset at which the last `count` lines of a file begin. Looks back at most `TAIL_BYTES`. */
 async function startOfLast(count: number, file: string): Promise<number> {
   const start = Math.max(0, statSync(file).size - TAIL_BYTES);
   const tail = await readBytes(file, start, TAIL_BYTES);

@@ -303,7 +303,10 @@ function settingsOf(
   };
 }
 
-/** Returns an etcd process's binary path and CA hashes as a map. A change to either value requires a restart. */
+/**
+ * Returns two values, keyed by display name, whose change requires restarting a local member: the path of its etcd
+ * binary, and the hashes of the CA certificates that it trusts.
+ */
 const processSettings = ({ etcd, trust }: { etcd: string; trust: string }): Record<string, string> => ({
   "etcd binary": etcd,
   "CA certificates": trust,

@@ -33,14 +33,14 @@ interface Listing {
 
 interface Copy {
   readonly host: Host;
-  /** SHA-256 of the backup file on a member's machine; undefined if the file is damaged or cannot be read over SSH. */
+  /** SHA-256 of one machine's copy of a backup; undefined if that copy is damaged or unreadable. */
   readonly sha256: string | undefined;
 }
 
 interface StoreOptions extends OpenOptions {
   /**
-   * Whether to refuse a regular backup if storing it would leave too little disk space for etcd. It is off during
-   * restores, so that this check cannot block them.
+   * Whether to refuse a routine backup that would leave too little disk space for etcd. Restores leave this off, so
+   * that it cannot block them.
    *
    * @default false
    */
@@ -53,9 +53,10 @@ export class SshBackupStore implements BackupStore {
   private readonly folder: string;
   private listings: Promise<Listing[]> | undefined;
 
-  /** Creates the store. `options.machine` limits downloads to the machine with that name or address. */
+  /** Gives access to the backups on an SSH cluster's machines. `options.machine` selects one to download from. */
   constructor(
     private readonly fleet: Fleet,
+    // `options.machine` is a machine's name or address.
     private readonly options: StoreOptions,
     private readonly io: Progress,
   ) {

@@ -30,8 +30,10 @@ export function checkPki(fleet: Fleet, options: OpenOptions, io: Progress, comma
 }
 
 /**
- * Throws if the local `pki/` folder lacks the CAs that the members trust, because new CAs would lock out all clients.
- * With `allowDowntime`, different CAs only cause a warning, but missing CA files are still an error.
+ * Checks that the local `pki/` folder has the CAs that the deployed members trust, because deploying new CAs would lock
+ * out all clients.
+ *
+ * @throws {UsageError} if the CA files are missing, or if they differ and `allowDowntime` is not set
  */
 function checkCas(
   fleet: Fleet,
@@ -151,12 +153,11 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
 }
 
 /**
- * Returns a member's certificates, with their keys, that were renewed in the local `pki/` folder but are not yet
- * installed on its machine. Leaves out certificates that changed in other ways, e.g. that have different SANs.
+ * Returns a member's certificates and keys that were renewed in the local `pki/` folder, but are not yet installed on
+ * its machine. A certificate with changed SANs, for example, does not count as renewed.
  *
  * @throws {ExternalError} if SSH or sudo fails on the machine
- * @throws {ExternalError} if an installed certificate expires soon, but its replacement in `pki/` is unusable, or has
- * different names or a different lifetime
+ * @throws {ExternalError} if an installed certificate expires soon, and its replacement is not a valid renewal
  */
 function renewedPairs(fleet: Fleet, host: Host, name: string): Pair[] {
   const { failure } = host;

@@ -79,8 +79,11 @@ export class SshConnection {
   }
 
   /**
-   * Opens SSH connections to the machines in parallel; a failed connection is returned with {@link failure} set. On a
-   * terminal, logins that need a password or a host key confirmation are retried one at a time.
+   * Opens SSH connections to the machines in parallel, or reuses earlier ones. A failed connection is returned with
+   * {@link failure} set. On a terminal, logins that need a password or a host key confirmation are retried one at a
+   * time.
+   *
+   * @throws {ExternalError} if `ssh` is not in PATH
    */
   static async to(
     machines: readonly SshMachine[],

@@ -95,10 +95,7 @@ export class Fleet {
     return this.own.filter((host) => this.installedOn(host).isRunning);
   }
 
-  /**
-   * The members whose machines do not respond to SSH. Only includes members that are deployed and still in the cluster
-   * definition. Empty if no machine of the cluster responds, which `preflight` reports as an error instead.
-   */
+  /** The deployed members that do not respond to SSH, except those being removed. Empty if no machine responds. */
   get unreachable(): (UnreachableMember & { readonly host: Host })[] {
     return this.wanted.flatMap((host) => {
       const { unreachableCause: cause, command: check } = host.connection;
@@ -197,15 +194,13 @@ export class Fleet {
     );
   }
 
-  /**
-   * Awaits an operation on a machine. If it fails on a machine that is no longer in the definition, warns and returns
-   * undefined instead of throwing, so that a broken disk cannot block the machine's removal.
-   */
+  /** Awaits `change`. If it fails on a host that is being removed from the cluster, warns and returns undefined. */
   async tolerateOnFormerHost<T>(host: Host, change: Promise<T>): Promise<T | undefined> {
     try {
       return await change;
     } catch (error) {
       if (!(error instanceof ExternalError) || this.wanted.includes(host)) throw error;
+      // A broken disk must not block the removal of a machine that is no longer in the definition.
       if (!this.broken.has(host)) this.options.onLine(`warning: ${error.message}`);
       this.broken.add(host);
       return undefined;

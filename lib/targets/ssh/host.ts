@@ -72,7 +72,7 @@ export const lines = (fact = ""): string[] => fact.split("\n").filter((line) => 
 export const HOLD_SECONDS = 30;
 const HEARTBEAT_MS = 5000;
 const SSH_FAILED = 255;
-/** Exit code of the remote shell function `lock` if the machine is already locked: `EX_TEMPFAIL` in sysexits.h. */
+/** Exit code of an attempt to lock a machine that is already locked: `EX_TEMPFAIL` in sysexits.h. */
 const LOCKED = 75;
 const ROOT_MARKER = `@root-${randomUUID()}`;
 /**
@@ -82,7 +82,7 @@ const ROOT_MARKER = `@root-${randomUUID()}`;
 const TAG = randomUUID();
 const WRONG_PASSWORD = /, try again\.?$/m;
 
-/** Handle of a shell function that runs on a machine until it is released, such as a lock or a port listener. */
+/** A lock or a listening port that this process holds on a remote machine until it calls `release`. */
 export interface Held {
   readonly isHeld: () => boolean;
   readonly release: () => Promise<void>;
@@ -103,8 +103,8 @@ export class Host {
   /** This process's lock on the machine, if it has one. If the lock is lost, further remote commands are refused. */
   lock: Held | undefined;
   /**
-   * The machine's own IP addresses to which its `address` and `clientAddress` resolve, e.g. `db1.example.com` to
-   * `["10.0.0.5"]`. Empty until `preflight` has run.
+   * Maps this machine's configured addresses to its own IP addresses, e.g. `db1.example.com` to `["10.0.0.5"]`. Empty
+   * until `preflight()` has resolved them.
    */
   resolved: ReadonlyMap<string, readonly string[]> = new Map();
   private sudoFailure: TunnelFailure | undefined;
@@ -220,10 +220,7 @@ export class Host {
     }
   }
 
-  /**
-   * Starts a long-running shell function on the machine, such as one that holds a lock. Sends it heartbeats until the
-   * caller releases the returned handle.
-   */
+  /** Starts a shell function over SSH, e.g. to hold a lock, and keeps it running until the caller calls `release()`. */
   async hold(call: Call): Promise<Held> {
     const child = this.start([call]);
     const stderr = text(child.stderr);

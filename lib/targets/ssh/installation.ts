@@ -211,8 +211,8 @@ export class Installation {
   }
 
   /**
-   * Returns the remote commands that update certificates, files and systemd units without restarting etcd. The commands
-   * also delete any data that an unfinished restore has prepared (`restoring-*`).
+   * Returns the remote commands that update certificates, files and systemd units without restarting etcd. They also
+   * delete the temporary folders (`restoring-*`) of an unfinished restore from a backup.
    */
   refresh(installed: Installed): Call[] {
     return [
@@ -259,7 +259,7 @@ export class Installation {
     });
   }
 
-  /** Returns the files that can be updated while etcd runs: all except the env file, which needs a restart. */
+  /** Returns the files to install on the member's machine, except etcd's env file, whose changes need a restart. */
   private refreshedFiles(): MachineFile[] {
     return this.files().filter(({ path }) => path !== MACHINE.envFile);
   }

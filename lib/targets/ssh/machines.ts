@@ -320,10 +320,10 @@ export class SshMachines implements Machines {
   }
 
   /**
-   * Finishes a cluster change: updates the files that need no restart and, if there is a quorum, uninstalls etcd from
-   * the machines of removed members.
+   * Finishes a deploy over SSH: applies file updates that need no etcd restart and, if there is a quorum, uninstalls
+   * etcd from the machines of removed members.
    *
-   * @param waiting postponed member changes; these members keep their old files, so that the next `up` updates them
+   * @param waiting postponed changes, e.g. restarts; their members are not updated
    */
   async finish(waiting: readonly Step[] = []): Promise<void> {
     const { fleet } = this;
@@ -331,6 +331,7 @@ export class SshMachines implements Machines {
     for (const [host, installation] of this.installations) {
       const installed = fleet.installedOn(host);
       const outdated = installation.outdated(installed);
+      // A member with a postponed change keeps its old files, so that the next `up` updates them.
       if (outdated === undefined || waiting.some(({ member }) => member === host.label)) continue;
       await host.change(...installation.refresh(installed));
       onLine(`${host.label}: updated its ${outdated} without a restart`);

@@ -39,8 +39,8 @@ function lookedUp(cluster: SshCluster, facts: Facts, address: string): string[] 
 }
 
 /**
- * Maps a member's `address` and `clientAddress`, which may be DNS names, to the IP addresses that they resolve to.
- * Leaves out IP addresses that are not assigned to the member's machine.
+ * Returns the IP addresses that a member's configured addresses resolve to, e.g. `etcd-1.internal` to `["10.0.0.11"]`.
+ * Leaves out IP addresses that do not belong to the member's machine.
  */
 export function resolveOwn(cluster: SshCluster, { machine }: Host, facts: Facts): Map<string, string[]> {
   // The kernel writes IPv6 addresses without colons.
@@ -129,10 +129,7 @@ export function* routeProblems(
   }
 }
 
-/**
- * Throws if the definition changes the address of an existing member. Otherwise, `up` would treat the machine as new,
- * and move aside data that the quorum needs.
- */
+/** Throws if the user has changed the address of an existing member in `cluster.yaml`. */
 export function refuseOtherAddress(fleet: Fleet): void {
   const { members } = fleet.record;
   for (const host of fleet.wanted.filter((machine) => fleet.installedOn(machine).data === "kept")) {
@@ -140,6 +137,7 @@ export function refuseOtherAddress(fleet: Fleet): void {
     if (url === undefined || addressOf(url).host === host.machine.address) continue;
 
     if (members.length === 0 || members.some(({ peerUrls }) => peerUrls.includes(url))) {
+      // Otherwise, `up` would treat the machine as new, and move aside data that the quorum needs.
       throw new UsageError(
         `${host.label} has the data of the member at ${addressOf(url).host}, whose address cannot be changed`,
         {

@@ -22,7 +22,7 @@ export interface HostProblem extends Problem {
 interface HostSurvey {
   readonly host: Host;
   readonly facts: Facts;
-  /** Lower bound for how far the machine's clock is ahead of this computer's. */
+  /** Clock skew: the remote machine's time minus local time. A lower bound, because the SSH reply takes time. */
   readonly minAheadMs: number;
   readonly maxAheadMs: number;
 }
@@ -132,9 +132,8 @@ function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isDryRun
 }
 
 /**
- * Returns extra advice for an error about unreachable machines, or undefined if neither of these cases applies:
- * - If all machines are unreachable, it points to the recovery guide.
- * - If the cluster has reachable machines that are not in the definition, it says that the definition may be outdated.
+ * Returns a hint to add to an error about unreachable machines: a link to the recovery guide if all are unreachable, or
+ * a note that `cluster.yaml` may be outdated. Undefined if neither applies.
  */
 function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefined {
   const dead = wanted.filter(({ connection }) => connection.unreachableCause !== undefined);
@@ -143,6 +142,7 @@ function deadMachineAdvice({ wanted, former, running }: Fleet): string | undefin
     return "if a cluster has lost all machines, see docs/recovery.md#all-machines-are-lost";
   }
 
+  // Reachable machines of the cluster that are not in the definition suggest that it is outdated.
   const others = former
     .filter(({ connection }) => connection.unreachableCause === undefined)
     .map(({ machine }) => machine.address);

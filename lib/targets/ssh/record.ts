@@ -41,13 +41,11 @@ const restoreSchema = z.object({
   firstUndo: backupFile.optional(),
 } satisfies Record<keyof Restore, z.ZodType>);
 
-/**
- * Schema of a member's ID or name in the saved member list. A value with unusual characters is parsed as `unknown`
- * rather than rejected, because a member that was added by hand can have any name.
- */
+/** Schema for an etcd member's ID or name. Text with unusual characters, e.g. a space, is parsed as `"unknown"`. */
 const word = z
   .string()
   .regex(/^[\w.-]*$/)
+  // Such text is not rejected, because a member that was added by hand can have any name.
   .catch("unknown");
 const urls = z
   .array(
@@ -69,7 +67,7 @@ const identitySchema = z.object({
  * copy, so that `up` can read it from any computer, even while etcd is down.
  */
 export const recordSchema = identitySchema.extend({
-  /** Version of this record, which each change raises by 1. It is 0 if the record is invalid or not yet saved. */
+  /** Change counter of `cdktf-etcd.json`, the cluster's state file on each machine. 0 if it is invalid or unsaved. */
   serial: z.number().nonnegative(),
   /** The `etcd.dataDir` with which the cluster was deployed; undefined if it is not known. */
   dataDir: dataFolder.optional(),
@@ -113,22 +111,20 @@ export function parseRecord(text = ""): SshRecord | undefined {
 
 export interface ChosenRecord {
   /**
-   * The cluster's saved description, which lists its machines and members. Each machine stores a copy; this is the copy
-   * chosen as trustworthy, without any machine entries that may be forged.
+   * The most trustworthy copy of `cdktf-etcd.json`, the file on each machine that lists the cluster's machines and
+   * members. Entries that may be forged are left out.
    */
   readonly record: SshRecord;
   readonly unconfirmed: SshRecord["machines"];
 }
 
 /**
- * Returns the most trustworthy copy of the cluster's record, the file that lists its machines and members. Each machine
- * stores a copy, and a compromised machine could forge its own. Picks the newest copy that matches `local` or is on a
- * majority of the machines. If there is none, picks the oldest.
+ * Picks the most trustworthy copy of the file that lists an SSH cluster's machines and members. Each machine stores a
+ * copy, and a compromised machine could forge its own.
  *
  * @param found the copies read from the machines
- * @param local this computer's copy, which is also the fallback if no machine has a valid one
- * @param defined addresses of machines that are known to belong to the cluster, e.g. from the definition. Any other
- * machine is dropped from the returned record, unless `local` or most copies list it.
+ * @param local this computer's copy
+ * @param defined addresses of machines that are known to belong to the cluster, e.g. from `cluster.yaml`
  */
 export function chooseRecord(
   found: readonly SshRecord[],
@@ -150,10 +146,12 @@ export function chooseRecord(
     records.filter(agrees).length >= Math.max(2, quorum(records.length));
   const isConfirmed = (record: SshRecord): boolean =>
     isDeepStrictEqual(record, known) || hasMajority((other) => isDeepStrictEqual(other, record));
+  // Prefer the newest copy that matches `local` or is on a majority of the machines, then the oldest, then `local`.
   // A run acts on a change only after saving it everywhere, so the older copy is still true after an interruption.
   const record = records.findLast(isConfirmed) ?? records[0] ?? known ?? emptyRecord(identity);
 
   const unconfirmed: ChosenRecord["unconfirmed"] = [];
+  // A machine that is not in `defined` is dropped, unless `local` or most copies list it.
   const machines = record.machines.flatMap((machine) => {
     const isNamed = (other: SshRecord): boolean =>
       other.machines.some((entry) => isDeepStrictEqual(entry, machine));

@@ -126,11 +126,9 @@ async function probeMember(context: CheckContext, member: CheckedMember): Promis
 const problemsOf = (...answers: (Answer<unknown> | undefined)[]) =>
   answers.flatMap((answer) => (answer?.ok === false ? [answer.problem] : []));
 
-/**
- * Converts a failed etcd request to a "could not be checked" finding. Learners reject most requests by design, so such
- * a rejection becomes a plain `skipped` finding instead.
- */
+/** Converts a failed etcd request to a check result: "could not be checked", or "skipped" if a learner rejected it. */
 export const unanswered = ({ kind, message }: EndpointProblem): Finding =>
+  // Learners reject most requests by design.
   // Skipping a learner is safe, because it has the same users as the voting members.
   kind === "learner" ? skipped(message) : unfinished(message);
 
@@ -223,8 +221,8 @@ function grantRemedy(context: CheckContext): string {
 }
 
 /**
- * Returns a failure for each member that denies the etcd user access. If all responding members give the same reason,
- * returns a single failure for the whole cluster.
+ * Returns a failed check result for each member that denies this client access. If all responding members give the same
+ * reason, returns a single result for the whole cluster.
  */
 function accessFailures(context: CheckContext, all: readonly AuthenticationState[]): Finding[] {
   const members = all.filter(({ enabled }) => enabled !== undefined);

@@ -94,7 +94,7 @@ async function gatewayFault(
   );
 }
 
-/** Returns a warning if the client certificate that we connect with expires soon. */
+/** Returns a warning if the client certificate that we connect with is still valid, but expires soon. */
 function checkClientCertificateExpiry({ tls, expectation }: CheckContext, now = new Date()): Finding[] {
   const [certificate] = certificatesIn(tls?.cert);
   if (certificate === undefined || !expiresSoon(certificate, now)) return [];
@@ -138,14 +138,14 @@ function checkPeerCertificate(
 }
 
 interface CertificateRules extends Requirements {
-  /** The prefix of each message about the certificate, such as `"https://10.0.1.10:2380 "`; may be empty. */
+  /** Message prefix that says which certificate was checked, e.g. `"https://10.0.1.10:2380 "`; may be empty. */
   readonly subject: string;
   readonly remedies?: CertificateRemedies | undefined;
 }
 
 /**
  * Checks the certificate that a server sent in a TLS handshake. Returns one failure per fault. A valid certificate
- * passes, or gets a warning if it expires soon.
+ * passes, or gets a warning if it expires soon. The check is skipped if the server sent no certificate.
  */
 export function checkCertificate(
   handshake: Pick<TlsHandshake, "chain" | "chainError" | "error">,

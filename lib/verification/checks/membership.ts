@@ -34,8 +34,9 @@ export const membership: Check = {
 };
 
 /**
- * Checks the member list that each endpoint returned against the `expected` members, and returns the findings. Without
- * `expected`, checks that the lists agree with each other and with the endpoints.
+ * Checks that each endpoint's etcd member list matches `expected`, and returns the pass or fail results.
+ *
+ * @param expected if omitted, the lists are compared with each other and with the endpoints
  */
 export function compareMembership(
   facts: readonly MemberFacts[],

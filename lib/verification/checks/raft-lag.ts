@@ -44,8 +44,8 @@ export const raftLag: Check = {
 };
 
 /**
- * Polls a member until it has applied the Raft index `committed` or the wait times out. Returns a finding about its
- * remaining lag.
+ * Polls a member until it has applied the Raft index `committed`, or time runs out. Returns the check's result, e.g. a
+ * warning that the member is still 20 entries behind.
  */
 async function waitForCatchUp(
   { callTimeoutMs, signal }: CheckContext,

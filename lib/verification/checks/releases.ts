@@ -180,8 +180,8 @@ const isWithin = (version: string, from: string, fixedIn: string): boolean =>
   compareReleases(version, from) >= 0 && compareReleases(version, fixedIn) < 0;
 
 /**
- * Creates the failure for etcd 3.5.0 to 3.5.2, which can lose writes. The etcd project advises against these releases
- * in production.
+ * Returns a failed check result for etcd 3.5.0 to 3.5.2, which can lose writes. The etcd project advises against these
+ * releases in production.
  */
 const losesWrites = (subject: string): Finding =>
   permanentFailure(
@@ -241,7 +241,7 @@ export function upgradePath(version: string): string {
   return `Upgrade to ${[...releasesBetween(version, release), release].join(", then to ")}. ${UPGRADE_RULES}`;
 }
 
-/** Returns advice on which etcd releases to install on the way from `from` to `to`. Empty if none are needed. */
+/** Returns a sentence that names the intermediate etcd releases needed to upgrade `from` to `to`; "" if none. */
 function firstUpgrade(from: string, to: string): string {
   const between = releasesBetween(from, to);
   if (between.length === 0) return "";

@@ -127,8 +127,7 @@ function checkComparable(revision: bigint, hashed: readonly Hashed[], isCostly: 
  * Returns advice for repairing a cluster whose members have different data.
  *
  * @param hasMajority whether most members have the same data; `undefined` if that is unknown
- * @param toRoll the corrupt member's name, to suggest `cdktf-etcd roll NAME` instead of `cdktf-etcd up`. Pass it only
- * if the database is too large for `up` to check for corruption.
+ * @param toRoll the corrupt member's name; pass it only if the database is too large for automatic repair
  */
 export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string {
   // Without a definition, `up` and `restore` would change a different cluster.
@@ -138,18 +137,19 @@ export function corruptionRemedy(hasMajority?: boolean, toRoll?: string): string
 
   if (hasMajority === false) return noMajorityRemedy(toRoll !== undefined);
 
+  // `up` does not check a large database for corruption, so the user must name the member with `roll`.
   const command = quotedCommand(toRoll === undefined ? "up" : `roll ${toRoll}`);
   const repair = `Run ${command}. It replaces data that differs from the majority's, keeps the old copy, and disarms the alarm CORRUPT.`;
   return hasMajority ? repair : `${repair} If no majority has the same data, run ${saveAndRestoreRemedy()}`;
 }
 
 /**
- * Returns the advice to restore a backup, for a corrupt cluster in which no majority of members has the same data.
+ * Returns advice to restore a backup, for a corrupt cluster in which no majority of members has the same data.
  *
- * @param isCostly whether the database is so large that backups skip the corruption check. If so, the advice warns that
- * recent backups may be corrupt too. It omits `backup take`, which could save the damage as a regular backup.
+ * @param isCostly whether the database is too large to check for corruption at each backup
  */
 export const noMajorityRemedy = (isCostly: boolean): string =>
+  // Unchecked backups may be corrupt too. `backup take` is omitted, as it could save the damage as a regular backup.
   isCostly
     ? `Run ${quotedCommand("restore --from NAME")} with a backup from before the damage. Recent backups can contain it: see docs/recovery.md#corrupt-members.`
     : `Run ${saveAndRestoreRemedy()}`;

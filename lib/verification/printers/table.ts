@@ -44,14 +44,12 @@ export function renderTable(
     .join("\n\n");
 }
 
-/**
- * Returns the rows that a check adds to the "passed" section of a verbose report: one if it passed, otherwise none. A
- * check with measurements, such as disk latency, instead gets one row for each member that passed.
- */
+/** Returns a health check's rows for the "passed" section of a verbose report; empty if nothing passed. */
 function passedParts(check: CheckReport): CheckReport[] {
   const measurements = check.results.filter(({ kind }) => kind === "measurement");
   if (measurements.length === 0) return checksWith([check], "passed");
 
+  // A check with measurements, such as disk latency, gets one row for each member that passed.
   return measurements.map((result) => ({
     ...check,
     title: `${check.title} of ${result.member ?? result.endpoint}`,

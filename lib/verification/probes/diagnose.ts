@@ -18,7 +18,7 @@ import { httpGet } from "./member-http";
 import { probeEndpoint, type EndpointProbe, type ProbeOptions } from "./ports";
 
 interface AskStatusOptions extends ProbeOptions {
-  /** Returns the member's known peer URLs. They are used to inspect its peer certificate if the request times out. */
+  /** Returns the member's peer URLs, so that its peer certificate can be inspected if its status request times out. */
   readonly peerUrls: () => readonly string[];
   readonly remedies: CertificateRemedies | undefined;
 }

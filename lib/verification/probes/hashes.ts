@@ -8,9 +8,8 @@ import { largestGroup } from "../group-by";
 
 export interface HashOptions {
   /**
-   * Whether to compare the members' data hashes even if a database exceeds 64 MiB. That limit exists because hashing
-   * can pause client requests, and does not apply during a CORRUPT alarm.
-   * @default - false, unless the option `checks` explicitly lists `same-data`
+   * Whether to compare the members' data hashes even for databases over 64 MiB, where hashing can pause requests.
+   * @default - false, unless the user asks for the `same-data` check by name
    */
   readonly evenIfLarge?: boolean | undefined;
   /** Called with progress messages while the members hash a large database. @default - nothing is reported */
@@ -63,8 +62,8 @@ export const lowestRevision = (members: Members): bigint =>
   members.map(({ status }) => status.revision).reduce((lowest, value) => (value < lowest ? value : lowest));
 
 /**
- * Requests each member's data hash at `revision`, and returns the members with their `hash` or `problem` set. A member
- * gets neither if its hash is not comparable, for example because it compacted at a different revision.
+ * Asks each member for the hash of its data at `revision` (etcd's HashKV). Returns the members, each with its hash or
+ * its request's error. Hashes that cannot be compared with the others are left out.
  */
 export async function hashRound(members: Members, revision: bigint, options: RoundOptions): Promise<Members> {
   const { previous = [] } = options;
@@ -77,6 +76,7 @@ export async function hashRound(members: Members, revision: bigint, options: Rou
   const answers = await hashEach(members, isIdle ? 0n : revision, options);
   const hashes = answers.flatMap((answer) => (answer.ok ? [answer.value] : []));
   const atRevision = hashes.filter(({ latestRevision }) => !isIdle || latestRevision === revision);
+  // Members that compacted at different revisions have different hashes, even for the same data.
   const comparable = largestGroup(atRevision, ({ compactRevision }) => compactRevision);
 
   return members.map((member, index) => {

@@ -51,14 +51,14 @@ export async function gatewayStatus(endpoint: Endpoint, options: HttpOptions): P
 }
 
 /**
- * Whether etcd's HTTP gateway allows a privilege escalation. The gateway connects to etcd with the member's
- * certificate, so a request without a user may run as the member's user.
- * Call this only if authentication is enabled.
+ * Tests for a privilege escalation: whether etcd's HTTP gateway runs anonymous requests as the user named in the
+ * member's own certificate. Requires etcd authentication to be enabled.
  *
  * @param options must contain a client certificate without a common name, so that the test request is anonymous
  * @returns undefined if the test is inconclusive
  */
 export async function gatewayHasUser(endpoint: Endpoint, options: HttpOptions): Promise<boolean | undefined> {
+  // The gateway connects to etcd with the member's certificate, from which etcd may take the user.
   // The request has no `Accept` header, because only such requests are affected: `AuthInfoFromTLS` in
   // https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/store.go
   const answer = await ask(endpoint, "/v3/auth/user/list", options, "{}").catch(() => undefined);

@@ -69,9 +69,10 @@ export class BucketStore implements BackupStore {
     return { ...facts, id: idOf(object), sizeBytes: statSync(file).size };
   }
 
-  /** Lists the S3 object versions of the backups, newest first. Omits expired or deleted daily and manual backups. */
+  /** Lists the S3 object versions that hold the cluster's backups, newest first. */
   private async newestFirst(): Promise<Upload[]> {
     const versions = await this.bucket.versions(BACKUP_KEYS.all);
+    // Daily and manual backups that have expired or were deleted are omitted.
     const undeleted = new Set(versions.filter(({ IsLatest }) => IsLatest).map(({ Key }) => Key));
     return versions
       .filter(({ Key }) => undeleted.has(Key) || Key === BACKUP_KEYS.hourly)
@@ -89,12 +90,10 @@ export class BucketStore implements BackupStore {
     return named;
   }
 
-  /**
-   * Returns the file name of a backup in S3, normally the last part of its key. Hourly backups all share one versioned
-   * key, so their names are read from the object's metadata. Returns undefined if that metadata cannot be read.
-   */
+  /** Returns the file name of the backup in an S3 object version; undefined if the name cannot be read. */
   private async nameOf(object: ObjectVersion): Promise<string | undefined> {
     if (object.key !== BACKUP_KEYS.hourly) return posix.basename(object.key);
+    // Hourly backups all share one versioned key, so their names are in the object's metadata.
     const metadata = await this.bucket.metadata(object);
     if (metadata === undefined) return undefined;
     // The upload script (`etcd-bucket put`) sets this field.

@@ -55,7 +55,7 @@ interface Reply {
   /** Whether the restore step failed because the member's disk has no room for a safety backup of its old data. */
   readonly isAboutUndo?: unknown;
   readonly databaseBytes?: unknown;
-  /** Latest etcd revision in the member's database. Only in replies to a stop request, if a database exists. */
+  /** Latest etcd revision in a member's database, if it has one. Reported when the member is stopped for a restore. */
   readonly revision?: unknown;
   /** Paths of the files of a stopped member's write-ahead log. */
   readonly logFiles?: unknown;
@@ -236,10 +236,10 @@ export class AwsRestoreMachines implements RestoreMachines {
   }
 
   /**
-   * Polls the S3 bucket until the machines have replied to a restore request, or the timeout expires. Returns the
-   * replies, and the names of the members that have not replied.
+   * Waits until the EC2 instances report, through S3, that they have finished one step of a restore. Returns their
+   * replies, and the names of the members that did not reply in time.
    *
-   * @throws {ExternalError} if the step fails on a machine
+   * @throws {ExternalError} if an instance reports an error
    */
   private async collect({ id, step, members }: Request, timeoutMs: number) {
     const { signal, onLine } = this.io;

@@ -127,14 +127,12 @@ export class SsmTunnel {
   }
 }
 
-/** Seconds that a tunnel's orphaned processes get between SIGINT and SIGKILL after this Node.js process has died. */
+/** Seconds to wait between SIGINT and SIGKILL when stopping an orphaned Session Manager tunnel. */
 const GRACE_S = 3;
 
-/**
- * Shell script that runs a command, and stops the command's process group when this Node.js process dies. A background
- * subshell waits until the pipe from Node.js (descriptor 3) closes, and then sends SIGINT and SIGKILL. The subshell
- * survives its own SIGINT, because background jobs ignore that signal.
- */
+// A background subshell waits until the pipe from Node.js (descriptor 3) closes, and then sends SIGINT and SIGKILL. The
+// subshell survives its own SIGINT, because background jobs ignore that signal.
+/** Shell script that runs a command, and stops the command's process group when this Node.js process dies. */
 const WATCHDOG_SCRIPT = `
 (read -r _; kill -INT 0; sleep ${GRACE_S}; kill -KILL 0) <&3 >/dev/null 2>&1 &
 exec "$@" 3<&-

@@ -33,7 +33,7 @@ export class SsmTunnels {
   /**
    * Opens a Session Manager tunnel to each member, in parallel. If one fails, {@link tunnelFailure} returns the reason.
    *
-   * @param isDirect checks whether etcd answers without a tunnel. Once it does, a failed tunnel is no longer retried.
+   * @param isDirect returns true if etcd is reachable without tunnels, so that failed tunnels need no retry
    * @throws {ExternalError} for problems that affect all members, e.g. missing credentials
    */
   static async open(

@@ -11,7 +11,7 @@ import { readRecords, runningMembers } from "./record";
 /**
  * Checks that the ports of local members will be free when the members start. Call this before stopping any member.
  *
- * @param stops how running members will be stopped. With `all at once`, a member may take over another member's port
+ * @param stops whether the running members get a rolling restart, or are stopped together
  * @throws ExternalError for the first port that cannot be used
  */
 export async function checkPorts(
@@ -20,6 +20,7 @@ export async function checkPorts(
   stops: "one at a time" | "all at once",
 ): Promise<void> {
   for (const { name, clientUrl, peerUrl, metricsUrl } of members) {
+    // If all members stop at once, a member may take over another member's port.
     const freed = runningMembers(stateDir)
       .filter(({ member }) => member === name || stops === "all at once")
       .flatMap((record) => [

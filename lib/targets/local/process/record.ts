@@ -15,7 +15,7 @@ const recordSchema = z.object({
   /** Path of the etcd binary that the process runs. */
   etcd: z.string(),
   release: z.string(),
-  /** Hashes of the CA certificates that etcd loaded at startup, used to detect a change of CA; see `trustOf`. */
+  /** Hashes of the CA certificates that etcd loaded at startup, to detect a change of CA. See project/trust.ts. */
   trust: z.string(),
   /** When the process was started, in ISO 8601. */
   startedAt: z.string(),

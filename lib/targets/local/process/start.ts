@@ -47,7 +47,7 @@ export interface ProcessOptions extends EtcdBinary {
   readonly folder: MemberFolder;
   /** Content of `etcd.env`. `ETCD_DATA_DIR` must be `folder.dataDir`. */
   readonly env: string;
-  /** Hashes of the CA certificates that etcd will load, saved to detect a later change of CA; see `trustOf`. */
+  /** Hashes of the CA certificates that etcd will load, to detect a later change of CA. See project/trust.ts. */
   readonly trust: string;
   /** Turn off the initial corruption check for this start only; `etcd.env` keeps the setting. @default false */
   readonly skipCorruptCheck?: boolean;
