@@ -62,8 +62,7 @@ export interface ResolveEtcdOptions {
 
 /** The functions that find an etcd binary without downloading, in the order in which they are tried. */
 const LOCAL_SOURCES: readonly EtcdFinder[] = [fromMembers, fromPath, fromCache];
-const download: EtcdFinder = (search) =>
-  fromRelease({ ...search, release: newestPinned(search.release ?? "") ?? search.release });
+const download: EtcdFinder = (search) => fromRelease({ ...search, release: releaseToDownload(search) });
 const SOURCES: Readonly<Record<EtcdProgram, readonly EtcdFinder[]>> = {
   etcd: [...LOCAL_SOURCES, download, fromPackage],
   etcdctl: [fromCache, download, fromPackage],
@@ -98,6 +97,11 @@ function searchFor(options: ResolveEtcdOptions, program: EtcdProgram): EtcdSearc
     signal: options.signal,
     onProgress: options.onProgress ?? (() => undefined),
   };
+}
+
+/** Returns the release to download. For a minor version such as "3.6", it is the newest patch with known checksums. */
+function releaseToDownload({ release }: EtcdSearch): string | undefined {
+  return newestPinned(release ?? "") ?? release;
 }
 
 /** An etcdctl or etcdutl binary that runs on this machine. */
@@ -165,30 +169,27 @@ function remedyFor(search: EtcdSearch, options: ResolveEtcdOptions): string {
   if (options.hasDefinition === false) return install;
 
   const isForMembers = search.program === "etcd" && !isForBackups;
+  const pinning = search.program === "etcd" ? adviceToPin(search) : undefined;
   const ways = [install];
   if (isForMembers) ways.push("set local.etcdPath");
-  if (["linux", "darwin"].includes(process.platform)) {
+  // Without a checksum, nothing is downloaded from a mirror either.
+  if (pinning === undefined && ["linux", "darwin"].includes(process.platform)) {
     ways.push("set etcd.downloadBaseUrl to a reachable mirror");
   }
 
   // Backups and other programs must not be a reason to change the release of a cluster.
-  if (search.program !== "etcd") return joinOr(ways);
   if (isForMembers && members !== undefined) ways.push("set etcd.release to upgrade all members");
   else if (isForMembers && release !== undefined) {
     ways.push("remove etcd.release to use any supported release");
   }
-  const advice = release === undefined ? "" : adviceToPin(search, release);
-  return `${joinOr(ways)}${advice}`;
+  return pinning === undefined ? joinOr(ways) : `${pinning}\notherwise, ${joinOr(ways)}`;
 }
 
-/**
- * Returns advice to add the checksum of `release` to the cluster definition. Returns "" if the checksum is already
- * known or not needed.
- */
-function adviceToPin(search: EtcdSearch, release: string): string {
+/** Returns advice to add the release's checksum to the cluster definition; undefined if it is known or not needed. */
+function adviceToPin(search: EtcdSearch): string | undefined {
   const { architecture, downloadBaseUrl } = search;
-  if (process.platform !== "linux" || architecture === undefined) return "";
-  if (expectedSha256(search, release) !== undefined) return "";
-  const advice = pinningAdvice(release, [architecture], downloadBaseUrl);
-  return `\nto download etcd ${release}, ${advice}`;
+  const release = releaseToDownload(search);
+  if (process.platform !== "linux" || architecture === undefined) return undefined;
+  if (release === undefined || expectedSha256(search, release) !== undefined) return undefined;
+  return `to download etcd ${release}, ${pinningAdvice(release, [architecture], downloadBaseUrl)}`;
 }

@@ -207,6 +207,20 @@ test("resolveEtcd: does not download an unpinned release, and the error contains
   );
 });
 
+test("resolveEtcd: without a checksum, first advises adding it, and does not suggest a mirror", async () => {
+  const { remedy } = await failureOf(resolve({ release: "3.9.1" }));
+  expect(remedy).toMatch(/^to download etcd 3\.9\.1, add its SHA-256 checksum/);
+  expect(remedy).toContain("\notherwise, install etcd 3.9.1 in PATH, set local.etcdPath");
+  expect(remedy).not.toContain("mirror");
+});
+
+test("resolveEtcd: does not ask for the checksum of a stopped cluster's minor version", async () => {
+  server.answerWith((_, response) => response.writeHead(404).end());
+  const { remedy } = await failureOf(resolve({ members: { release: "3.6", etcd: undefined } }));
+  expect(remedy).toContain("set etcd.downloadBaseUrl to a reachable mirror");
+  expect(remedy).not.toContain("checksum");
+});
+
 test.each([
   ["an incomplete file", "touch EXECUTED\n", "is not an executable"],
   ["a broken program", "#!/bin/sh\nexit 3\n", "does not run on this machine: exit code 3"],
