@@ -130,9 +130,10 @@ const allAdvice = (): readonly KnownError[] => [
     remedy: `AWS rejected the credentials: check AWS_PROFILE, or AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, the clock of this machine, and whether aws.region is enabled for the account; ${WHO_AM_I}`,
   },
   {
+    // The S3 backend reads the sessions of `aws login` since 1.15: https://github.com/hashicorp/terraform/issues/37976
     pattern:
       /No valid credential sources|no EC2 IMDS role found|failed to refresh cached credentials|failed to get shared config profile/i,
-    remedy: `no AWS credentials found: set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or run \`aws sso login\`; ${WHO_AM_I}`,
+    remedy: `no AWS credentials found: set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or run \`aws sso login\`; ${WHO_AM_I}. With \`aws login\`, aws.state requires Terraform 1.15`,
   },
   {
     pattern: /OptInRequired|PendingVerification|api error Blocked/,

@@ -4,6 +4,7 @@ import { failureAdvice } from "../../lib/terraform/failure-advice";
 /** Error messages of Terraform 1.11, the AWS provider 5.100 and AWS. */
 test.each([
   ["failed to refresh cached credentials, no EC2 IMDS role\nfound", /^no AWS credentials found/],
+  ["Error: No valid credential sources found", /With `aws login`, aws\.state requires Terraform 1\.15$/],
   ["api error InvalidClientTokenId: The security token is invalid.", /^AWS rejected the credentials/],
   ["api error ExpiredToken: The security token is expired", /^the AWS credentials have expired/],
   [
