@@ -17,6 +17,7 @@ import { failureTolerance } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
+import { waitsForBlocked } from "./blocked";
 import { votersOf, type ClusterState } from "./cluster-state";
 import { planSteps, describeStep, isCorrupt, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { inspectData, presentVoters } from "./data-guard";
@@ -44,11 +45,14 @@ interface ApplyOptions extends StepLimits, TimeLimit {
 
 /**
  * Returns the planned member changes (add, restart, remove, …) that can run now. Changes that must wait for an
- * unreachable machine are left out. With `onlyRemovals`, returns only the removals.
+ * unreachable machine or a blocked member are left out. With `onlyRemovals`, returns only the removals.
  */
 export const possibleSteps = (state: ClusterState, { allowDowntime, onlyRemovals }: StepLimits): Step[] =>
   planSteps(state).filter(
-    (step) => (!onlyRemovals || step.kind === "remove") && !mustWait(step, state, allowDowntime),
+    (step) =>
+      (!onlyRemovals || step.kind === "remove") &&
+      !mustWait(step, state, allowDowntime) &&
+      !waitsForBlocked(step, state),
   );
 
 /**
@@ -236,7 +240,7 @@ class Rollout {
   private untilLeaderOrWork(): Promise<boolean> {
     const { machines, wait, corruption } = this;
     const hasWork = (now: ClusterState): boolean =>
-      this.dueSteps(planSteps({ ...now, corruption }), now).length > 0;
+      this.dueSteps(planSteps({ ...now, corruption }), now).some((step) => !waitsForBlocked(step, now));
     return untilObserved(machines, wait, (now) => now.hasQuorum || hasWork(now));
   }
 }

@@ -1,6 +1,7 @@
 /** What a target observes of a cluster. Members are identified by name; each target maps its machines to the names. */
 import type { ListedMember, MemberStatus } from "../client/member-status";
 import { quorum } from "../cluster/cluster";
+import type { Diagnostic } from "../common/errors";
 import { largestGroup } from "../verification/group-by";
 
 /** The desired state of a member, according to the definition. */
@@ -34,13 +35,14 @@ export interface ActualMember {
   readonly databaseBytes?: number | undefined;
   /** Path of the member's data directory, for error messages. @default - unknown */
   readonly dataDir?: string | undefined;
-  /**
-   * Fingerprint of the member's data: the first bytes of its write-ahead log. It is used to detect a data directory
-   * that was copied from another member.
-   *
-   * @default - unknown
-   */
-  readonly dataId?: string | undefined;
+  /** Shell command that stops etcd on the member's machine, and moves its data away, for advice. @default - unknown */
+  readonly setAsideCommand?: string | undefined;
+  /** ID of the member that wrote the write-ahead log on the machine. @default - unknown */
+  readonly logMemberId?: string | undefined;
+  /** Why the member must restart, apart from changed settings. @default - it need not */
+  readonly restartReason?: string | undefined;
+  /** A problem of the machine that keeps the member from starting, and that only the user can fix. @default - none */
+  readonly blocker?: Diagnostic | undefined;
   /** Whether the member has ever seen a leader, which proves that the cluster was formed. @default - unknown */
   readonly wasReady?: boolean | undefined;
   /** The `ETCD_INITIAL_CLUSTER` with which the member was last started. @default - unknown */

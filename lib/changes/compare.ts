@@ -74,7 +74,7 @@ function createStep({ name }: WantedMember, { wanted, actual }: ClusterState): S
  * - `replace` if its data is lost or corrupt
  * - `start` if it is stopped
  * - `add` if it is a learner that should vote, because that step also promotes learners
- * - `restart` if its settings have changed, or the user requested a restart
+ * - `restart` if its settings have changed, its machine needs a restart, or the user requested one
  */
 function updateStep(
   { name: member, settings }: WantedMember,
@@ -104,7 +104,7 @@ function updateStep(
   const needsVote = entry.isLearner && !learners.includes(member);
   if (needsVote) return { kind: "add", member, reason: "still a learner" };
 
-  const changes = describeChanges(machine.settings, settings);
+  const changes = describeChanges(machine.settings, settings).concat(machine.restartReason ?? []);
   if (changes.length === 0 && restart?.has(member) !== true) return undefined;
   return { kind: "restart", member, reason: changes.join(", ") || "as requested" };
 }

@@ -5,12 +5,20 @@ import { formatSize } from "../cluster/units";
 import { changeByRestoreAdvice, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { isRunning, isUnreachable, votersOf, type ActualMember, type ClusterState } from "./cluster-state";
+import { blockedError, blockedMembers } from "./blocked";
+import {
+  findByName,
+  isRunning,
+  isUnreachable,
+  votersOf,
+  type ActualMember,
+  type ClusterState,
+} from "./cluster-state";
 import { describeStep, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { LostDataError } from "./machines";
-import { dataReleasesIn, releaseRefusal, wantedReleaseIn } from "./releases";
+import { dataReleasesIn, otherMinorRelease, releaseRefusal, wantedReleaseIn } from "./releases";
 import { QUOTA, quotaIn } from "./time-limit";
-import { otherMinorRelease, unreachableMajorityError } from "./unreachable";
+import { unreachableMajorityError } from "./unreachable";
 
 export interface GuardContext {
   readonly state: ClusterState;
@@ -19,6 +27,7 @@ export interface GuardContext {
 }
 
 const GUARDS = [
+  blockedQuorum,
   otherScheme,
   unsupportedRelease,
   startWithOtherRelease,
@@ -43,6 +52,19 @@ export function checkGuards(context: GuardContext): void {
     const refusal = guard(context);
     if (refusal !== undefined) throw refusal;
   }
+}
+
+/** Returns an error if the quorum depends on blocked members. They may have their data, so no restore is advised. */
+function blockedQuorum({ state }: GuardContext): ExternalError | undefined {
+  const blocked = blockedMembers(state);
+  const voters = votersOf(state.listed);
+  if (blocked.length === 0 || (state.hasQuorum && voters.length > 1)) return undefined;
+
+  const unusable = state.actual.filter(
+    ({ name, data, isRunning }) => data !== "kept" || (!isRunning && findByName(blocked, name) !== undefined),
+  );
+  const usable = voters.filter(({ name }) => findByName(unusable, name) === undefined);
+  return usable.length < quorum(voters.length) ? blockedError(blocked) : undefined;
 }
 
 /** Returns an error if the change turns TLS on or off, because members with and without TLS cannot be peers. */
@@ -76,12 +98,15 @@ function unsupportedRelease({ state }: GuardContext): UsageError | undefined {
 }
 
 function startWithOtherRelease({ state, steps }: GuardContext): UsageError | undefined {
-  const [unavailable] = state.unreachable ?? [];
-  const from = unavailable && otherMinorRelease(state);
+  const [obstacle] = [
+    ...(state.unreachable ?? []).map(({ name }) => `${name} is not reachable`),
+    ...blockedMembers(state).map(({ message }) => message),
+  ];
+  const from = obstacle === undefined ? undefined : otherMinorRelease(state);
   const started = steps.find(({ kind }) => kind === "start");
   if (from === undefined || started === undefined) return undefined;
   return new UsageError(
-    `${started.member} cannot start with etcd ${wantedReleaseIn(state)} while ${unavailable?.name} is not reachable`,
+    `${started.member} cannot start with etcd ${wantedReleaseIn(state)} while ${obstacle}`,
     { remedy: `set etcd.release to ${from}, and run the same command again` },
   );
 }
@@ -193,10 +218,10 @@ function smallQuota({ state }: GuardContext): UsageError | undefined {
  */
 function copiedData({ state }: GuardContext): ExternalError | undefined {
   const members = state.actual
-    .filter(({ name, dataId }) => dataId !== undefined && isWanted(name, state))
+    .filter(({ name, logMemberId }) => logMemberId !== undefined && isWanted(name, state))
     .sort((a, b) => Number(b.isRunning) - Number(a.isRunning));
-  for (const { name, dataId, dataDir } of members) {
-    const owner = members.find((machine) => machine.dataId === dataId)?.name;
+  for (const { name, logMemberId, dataDir } of members) {
+    const owner = members.find((machine) => machine.logMemberId === logMemberId)?.name;
     if (owner !== name) {
       return new ExternalError(`${owner} and ${name} have the same data: one is a copy of the other`, {
         remedy: `members cannot share data. If ${name} has the copy, move it away and run the same command again; ${name} then gets the data from the others:\n  mv ${dataDir} ${dataDir}-copy`,

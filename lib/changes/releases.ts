@@ -116,3 +116,13 @@ export function planReleaseChange(state: ClusterState): ReleaseChange | undefine
     run: (etcd) => etcd.cancelDowngrade(members),
   };
 }
+
+/**
+ * Returns the etcd release from which a pending minor version change starts: the oldest among the members, e.g.
+ * `3.5.21` before an upgrade to 3.6. Undefined if a member already has the wanted minor version.
+ */
+export function otherMinorRelease(state: ClusterState): string | undefined {
+  const wanted = minorVersion(wantedReleaseIn(state) ?? "");
+  const releases = dataReleasesIn(state);
+  return releases.some((release) => minorVersion(release) === wanted) ? undefined : releases[0];
+}

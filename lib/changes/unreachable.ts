@@ -1,13 +1,17 @@
 /** Rules for runs in which a member's machine cannot be reached. By default, such a run stops no healthy member. */
-import { minorVersion } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
+import { blockedError, blockedMembers, type BlockedMember } from "./blocked";
 import { isUnavailable, type ClusterState, type UnreachableMember } from "./cluster-state";
 import { planSteps, describeStep, type Step } from "./compare";
 import { LostDataError } from "./machines";
-import { dataReleasesIn, wantedReleaseIn } from "./releases";
+import { otherMinorRelease } from "./releases";
 
-export const hasUnreachable = ({ unreachable = [] }: ClusterState): boolean => unreachable.length > 0;
+const hasUnreachable = ({ unreachable = [] }: ClusterState): boolean => unreachable.length > 0;
+
+/** Whether a run can change every member, because none is unreachable or blocked. */
+export const canChangeAll = (state: ClusterState): boolean =>
+  !hasUnreachable(state) && blockedMembers(state).length === 0;
 
 /**
  * Whether a planned step must be postponed because a member's machine is unreachable. For example, adding a member must
@@ -19,16 +23,6 @@ export function mustWait({ kind, member }: Step, state: ClusterState, allowDownt
   // upgrade would skip a minor version.
   if (kind === "restart") return !allowDowntime || otherMinorRelease(state) !== undefined;
   return kind !== "remove" || !isUnavailable(member, state);
-}
-
-/**
- * Returns the etcd release from which a pending minor version change starts: the oldest among the members, e.g.
- * `3.5.21` before an upgrade to 3.6. Undefined if a member already has the wanted minor version.
- */
-export function otherMinorRelease(state: ClusterState): string | undefined {
-  const wanted = minorVersion(wantedReleaseIn(state) ?? "");
-  const releases = dataReleasesIn(state);
-  return releases.some((release) => minorVersion(release) === wanted) ? undefined : releases[0];
 }
 
 const namesOf = (members: readonly UnreachableMember[]): string => joinAnd(members.map(({ name }) => name));
@@ -67,13 +61,20 @@ export function requireReachable(state: ClusterState, allowDowntime: boolean): v
 }
 
 /**
- * Throws if any member is unreachable. Used by commands that change every member, such as `restore`.
+ * Throws if any member is unreachable or blocked. Used by commands that change every member, such as `restore`.
  *
  * @param otherwise text that completes the error's advice "if a machine is gone, remove NAME from the definition, and
  * …", e.g. "run this command again"
- * @throws {ExternalError} if `unreachable` is not empty
+ * @throws {ExternalError} if `unreachable` or `blocked` is not empty
  */
-export function requireAllMembers(otherwise: string, unreachable: readonly UnreachableMember[]): void {
+export function requireAllMembers(
+  otherwise: string,
+  {
+    unreachable,
+    blocked = [],
+  }: { unreachable: readonly UnreachableMember[]; blocked?: readonly BlockedMember[] },
+): void {
+  if (blocked.length > 0) throw blockedError(blocked);
   if (unreachable.length > 0) {
     throw new ExternalError(causesOf(unreachable), {
       remedy: `${checksOf(unreachable)}\nif a machine is gone, remove ${namesOf(unreachable)} from the definition, and ${otherwise}`,

@@ -350,7 +350,7 @@ async function withRestore<T>(
     ).catch(() => undefined);
 
   const run = async (deployment: Deployment, onChange: OnChange, io: Io): Promise<T> => {
-    requireAllMembers("run this command again to restore the others", deployment.unreachable);
+    requireAllMembers("run this command again to restore the others", deployment);
     const store = deployment.backups();
     await deployment.preflight(dryRun);
 

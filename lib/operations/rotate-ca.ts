@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { requireUnblocked } from "../changes/blocked";
 import { downtimeError } from "../changes/guards";
 import { requireAllMembers } from "../changes/unreachable";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
@@ -49,7 +50,7 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
   const quietIo = { ...io, onLine: (line: string) => isQuiet || io.onLine(line) };
   return withCluster(cluster, { ...options, command: "up", restart: [] }, quietIo, (context) => {
     const { deployment, onChange } = context;
-    requireAllMembers("run this command again", deployment.unreachable);
+    requireAllMembers("run this command again", deployment);
     // The guard of the deploy would refuse only after the files are written.
     if (traits.asks && options.allowDowntime !== true && failureTolerance(cluster.members.length) === 0) {
       throw downtimeError(
@@ -61,6 +62,7 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
     const hasPendingMembers = async (): Promise<boolean> => {
       isQuiet = true;
       const plan = await planChange(dryRun).finally(() => (isQuiet = false));
+      requireUnblocked(plan.survey.clusterState);
       return plan.changes.steps.length > 0;
     };
     const deploy = async () => verifyChanges(await change(context), options, io);

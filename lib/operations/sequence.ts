@@ -1,5 +1,6 @@
 /** The one sequence with which `up`, `roll` and `pki rotate-ca` change a cluster, on every target. */
 import { refuseDuringRestore } from "../backups/restore";
+import { requireUnblocked } from "../changes/blocked";
 import { inspectData, type DataFindings } from "../changes/data-guard";
 import { requireReachable } from "../changes/unreachable";
 import { applyQuestion } from "../project/io";
@@ -41,7 +42,7 @@ export interface ChangeResult extends Changes, Outcome {
  *
  * @throws {UsageError} if the change would harm the cluster, or the user declines
  * @throws {ExternalError} if a step fails, or member data that the cluster needs is lost
- * @throws {ExternalError} if a member's machine is unreachable. Changes that are safe without it are applied first.
+ * @throws {ExternalError} if a member is unreachable or blocked. Changes that are safe without it are applied first.
  */
 export async function change(context: ChangeContext): Promise<ChangeResult> {
   const { deployment, cluster, options, io, onChange } = context;
@@ -51,6 +52,7 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   let plan = await planChange(context);
   showPlan(plan, options, io);
   if (options.dryRun) {
+    requireUnblocked(plan.survey.clusterState);
     requireReachable(plan.survey.clusterState, options.allowDowntime);
     return { ...plan.changes, nextSteps: [] };
   }
@@ -64,6 +66,7 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   const { clusterState, outcome } = await withRestoreAdvice(deployment, plan.survey, options, () =>
     runPhases(plan),
   );
+  requireUnblocked(clusterState);
   requireReachable(clusterState, options.allowDowntime);
 
   const before = deployment.savedMembers ?? plan.survey.clusterState.listed;

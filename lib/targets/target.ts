@@ -2,6 +2,7 @@
 import type { App, TerraformStack } from "cdktf";
 import type { BackupStore, Restore, RestoreMachines } from "../backups/backup";
 import type { EtcdTools } from "../binaries/tools";
+import type { BlockedMember } from "../changes/blocked";
 import type { ClusterState, UnreachableMember } from "../changes/cluster-state";
 import type { Step } from "../changes/compare";
 import type { Machines } from "../changes/machines";
@@ -98,6 +99,8 @@ export interface OpenOptions extends DefinitionOptions, TimeLimit {
 export interface Deployment {
   /** Members whose machines do not respond to SSH, which is not an error in itself. Empty locally and on AWS. */
   readonly unreachable: readonly UnreachableMember[];
+  /** Members whose machines need a repair by the user, such as a disk that is not mounted. @default - none */
+  readonly blocked?: readonly BlockedMember[];
   /** etcd's member list as an earlier command saved it; undefined on AWS, where Terraform's state has the members. */
   readonly savedMembers: ClusterState["listed"] | undefined;
   /**

@@ -1,7 +1,7 @@
 import type { BackupKind } from "../../backups/backup";
 import type { ClusterState } from "../../changes/cluster-state";
 import { isUpgrade } from "../../changes/releases";
-import { hasUnreachable } from "../../changes/unreachable";
+import { canChangeAll } from "../../changes/unreachable";
 import { NO_WORK } from "../../targets/target";
 import { releaseChangeOf } from "./etcd-version";
 import type { Phase, PhaseWork } from "./phase";
@@ -20,7 +20,7 @@ export const backupFirst: Phase = (survey, { backUp }) => {
   });
 
   if (!clusterState.hasQuorum) {
-    const restarts = !hasUnreachable(clusterState) && steps.some(({ kind }) => kind === "restart");
+    const restarts = canChangeAll(clusterState) && steps.some(({ kind }) => kind === "restart");
     return restarts && isUpgrade(clusterState) ? BACK_UP_LATER : NO_WORK;
   }
   // Only a restore could undo a change of etcd's minor version, or the loss of a member's data.

@@ -1,5 +1,5 @@
 import { planReleaseChange, type ReleaseChange } from "../../changes/releases";
-import { hasUnreachable } from "../../changes/unreachable";
+import { canChangeAll } from "../../changes/unreachable";
 import { NO_WORK, type Survey } from "../../targets/target";
 import type { Phase } from "./phase";
 
@@ -24,4 +24,4 @@ export const etcdVersion: Phase = (survey, { options: { timeoutMs }, io }) => {
  */
 export const releaseChangeOf = ({ scope, clusterState }: Survey): ReleaseChange | undefined =>
   // Only a run that can restart all members changes the minor version.
-  scope === "all" && !hasUnreachable(clusterState) ? planReleaseChange(clusterState) : undefined;
+  scope === "all" && canChangeAll(clusterState) ? planReleaseChange(clusterState) : undefined;

@@ -1,6 +1,6 @@
 /** The plan is what the user agrees to. It is not a script: the members are observed again before each step. */
 import type { Step } from "../../changes/compare";
-import { hasUnreachable } from "../../changes/unreachable";
+import { canChangeAll } from "../../changes/unreachable";
 import type { Cluster } from "../../cluster/cluster";
 import { TRAITS } from "../../cluster/traits";
 import type { Io } from "../../project/io";
@@ -36,7 +36,7 @@ export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: Ch
   }
 
   const hasOtherOutput =
-    notes.length > 0 || hasUnreachable(survey.clusterState) || (dryRun && certificates.length > 0);
+    notes.length > 0 || !canChangeAll(survey.clusterState) || (dryRun && certificates.length > 0);
   if (isEmpty(changes) && !hasOtherOutput) io.onLine("no changes");
 }
 

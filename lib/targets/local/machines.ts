@@ -38,7 +38,7 @@ import {
   hasData,
   hasWal,
   wasReady,
-  walHeaderOf,
+  logMemberIdOf,
   memberFolder,
   setDataAside,
 } from "./process/member-folder";
@@ -151,6 +151,8 @@ export class LocalMachines implements Machines {
     const release = lastRunOf(folder)?.release;
     const data = dataStateOf(folder, isRunning);
     const lastPeerUrl = isRunning ? state.record.peerUrl : variables.get("ETCD_INITIAL_ADVERTISE_PEER_URLS");
+    const dataDir = relative("", folder.dataDir);
+    const move = `mv ${dataDir} ${dataDir}-$(date +%s)`;
 
     return {
       name,
@@ -160,8 +162,9 @@ export class LocalMachines implements Machines {
       data,
       settings: { ...settingsOf(variables, release), ...(isRunning ? processSettings(state.record) : {}) },
       dataRelease: release,
-      dataDir: relative("", folder.dataDir),
-      dataId: walHeaderOf(folder),
+      dataDir,
+      setAsideCommand: isRunning ? `kill -9 ${state.record.pid} && ${move}` : move,
+      logMemberId: logMemberIdOf(folder),
       databaseBytes: statSync(databaseIn(folder.dataDir), { throwIfNoEntry: false })?.size,
       // This only matters if no saved member list shows that the cluster has formed.
       wasReady: readsLog && wasReady(folder),

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { ActualMember } from "../../changes/cluster-state";
+import { memberIdInLog } from "../../changes/log-header";
 import type { Member, SshCluster } from "../../cluster/cluster";
 import { parseRelease, type Architecture } from "../../cluster/etcd-release";
 import { memberTlsFiles, pkiLayout, type MemberPurpose } from "../../cluster/pki-layout";
@@ -45,6 +46,7 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
 /** Parses the output of the remote shell function `inspect`: a machine's etcd release, files, services and data. */
 export function parseInstalled(facts: Facts, dataFolder: string): Installed {
   const { unit = "", env = "", files = "", logStart = "", started, release, binary, trust } = facts;
+  const { dataDir, oldDataPrefix } = dataPaths(dataFolder);
   const variables = variablesIn(env);
   const build = binary === undefined ? undefined : release;
   const unitChecksum = files.split("\n").find((line) => line.endsWith(UNIT_FILE));
@@ -66,9 +68,9 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     dataRelease: parseRelease(dataRelease) && dataRelease,
     wasReady: started !== undefined,
     databaseBytes: Number(facts["databaseBytes"] ?? 0),
-    dataDir: dataPaths(dataFolder).dataDir,
-    // After a power cut, a log can be empty or all zeros.
-    dataId: /[1-9a-f]/.test(logStart) ? logStart : undefined,
+    dataDir,
+    setAsideCommand: `sudo systemctl stop etcd && sudo mv -T ${dataDir} ${oldDataPrefix}$(date -u +%Y%m%dT%H%M%SZ)`,
+    logMemberId: memberIdInLog(Buffer.from(logStart.replace(/\s/g, ""), "hex")),
     initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
     trust,
     certificates: {

@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, wr
 import { basename, join, relative, resolve } from "node:path";
 import type { EtcdBinary } from "../../../binaries/etcd-source";
 import type { ActualMember } from "../../../changes/cluster-state";
+import { LOG_HEADER_BYTES, memberIdInLog } from "../../../changes/log-header";
 import { parseRelease } from "../../../cluster/etcd-release";
 import { ExternalError, tryOrUndefined } from "../../../common/errors";
 import { reasonOf } from "../../../common/messages";
@@ -91,21 +92,13 @@ export function dataStateOf(folder: MemberFolder, isRunning: boolean): ActualMem
   return isRunning && (!existsSync(folder.logFile) || wasReady(folder)) ? "lost" : "none";
 }
 
-/**
- * Returns the first 64 bytes of the write-ahead log, which identify the member that wrote it. They contain the member
- * and cluster IDs (`Create` in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/wal/wal.go).
- *
- * @returns undefined if the log is missing or incomplete
- */
-export function walHeaderOf(folder: MemberFolder): string | undefined {
+/** Returns the ID of the member that wrote the write-ahead log; undefined if the log is missing or damaged. */
+export function logMemberIdOf(folder: MemberFolder): string | undefined {
   const path = join(folder.dataDir, "member", "wal");
   const [first] = namesIn(path)
     .filter((name) => name.endsWith(".wal"))
     .sort();
-  if (first === undefined) return undefined;
-  const bytes = 64;
-  const start = readPart(join(path, first), 0, bytes);
-  return start.length < bytes ? undefined : start.toString("latin1");
+  return first === undefined ? undefined : memberIdInLog(readPart(join(path, first), 0, LOG_HEADER_BYTES));
 }
 
 /** Returns the current time in a form that suits file names. */
