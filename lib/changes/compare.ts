@@ -93,20 +93,22 @@ function updateStep(
   }
   if (isCorrupt(entry, { corruption })) return { kind: "replace", member, reason: "its data is corrupt" };
 
-  if (!machine.isRunning) {
-    // The reason names no other change than a new release, and only if the old release is known.
-    const from = machine.settings["etcd.release"] ?? "";
-    const to = settings["etcd.release"] ?? "default";
-    const release = /^\d/.test(from) && from !== to ? [`etcd.release ${from} → ${to}`] : [];
-    return { kind: "start", member, reason: ["not running", ...release].join(", ") };
-  }
+  if (!machine.isRunning) return { kind: "start", member, reason: startReason(machine.settings, settings) };
 
   const needsVote = entry.isLearner && !learners.includes(member);
   if (needsVote) return { kind: "add", member, reason: "still a learner" };
 
-  const changes = describeChanges(machine.settings, settings).concat(machine.restartReason ?? []);
+  const changes = describeChanges(machine.settings, settings);
+  if (machine.restartReason !== undefined) changes.push(machine.restartReason);
   if (changes.length === 0 && restart?.has(member) !== true) return undefined;
   return { kind: "restart", member, reason: changes.join(", ") || "as requested" };
+}
+
+/** Returns why a stopped member starts. It names no other change than a new release, and only if the old is known. */
+function startReason(old: WantedMember["settings"], wanted: WantedMember["settings"]): string {
+  const from = old["etcd.release"] ?? "";
+  const to = wanted["etcd.release"] ?? "default";
+  return /^\d/.test(from) && from !== to ? `not running, etcd.release ${from} → ${to}` : "not running";
 }
 
 function disarmSteps({ corruption }: ClusterState): PlannedStep[] {

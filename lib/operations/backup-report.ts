@@ -36,9 +36,10 @@ export function backupsToVerify(
     const signal = withTimeout(interruption, TIMEOUT_MS);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };
     const open = { deployed, timeoutMs: TIMEOUT_MS };
-    const reading = (await targetOf(cluster)).withBackups(open, io, (store) =>
-      reportBackups(store, TRAITS[target].hasHourlyBackups, signal),
-    );
+    const reading = (await targetOf(cluster)).withBackups(open, io, async (store, machines) => ({
+      ...(await reportBackups(store, TRAITS[target].hasHourlyBackups, signal)),
+      machines,
+    }));
     return untilAborted(reading, signal);
   };
 

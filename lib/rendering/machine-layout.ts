@@ -51,6 +51,8 @@ export const MACHINE = {
   recordFile: "/etc/etcd/cdktf-etcd.json",
   /** File with the release and checksum of the installed etcd. SSH target only. */
   releaseFile: "/etc/etcd/release",
+  /** File with the mount point of the disk on which the member last started. SSH target only. */
+  mountFile: "/etc/etcd/data-mount",
   /** File that exists if `up` has created the user `etcd`. SSH target only. */
   ownUserMarker: "/etc/etcd/created-user",
   /** Marker file that lets etcd start once with an empty data directory. A reboot deletes the file. SSH target only. */

@@ -13,11 +13,13 @@ const PARTIALS = [
   "shake-hands.py",
   "is-protected.bash",
   "last-revision.bash",
+  "missing-mount.sh",
   "etcd-backup-members.sh",
   "etcd-backup-folder.sh",
   "ssh-common.bash",
   "ssh-preflight.bash",
   "ssh-install.bash",
+  "ssh-access.bash",
   "ssh-member.bash",
 ];
 

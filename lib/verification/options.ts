@@ -84,6 +84,14 @@ export interface BackupReport {
   };
   /** Problems with the backups. They are warnings, unless `isFailure` is set. */
   readonly problems: readonly (Diagnostic & { readonly isFailure?: boolean })[];
+  /** The running members whose machines were inspected over SSH to read the backups. @default - none */
+  readonly machines?: readonly MachineReport[] | undefined;
+}
+
+/** What would keep a running member from starting or from taking backups after a reboot. */
+export interface MachineReport {
+  readonly name: string;
+  readonly problems: readonly Diagnostic[];
 }
 
 /**

@@ -152,7 +152,8 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
     keys: new TemporaryKeys(session.probeOptions.callTimeoutMs),
     keyPrefix: randomKeyPrefix(),
     ...session.probeOptions,
-    backups: options.backups && once(options.backups),
+    // Users without access to the backups skip that check, so no other one may read them.
+    backups: options.skip?.includes(latestBackup.id) ? undefined : options.backups && once(options.backups),
     userName: options.user?.name,
     signal: options.signal,
     evenIfLarge: options.evenIfLarge ?? namedChecks?.includes(sameData.id),

@@ -1,4 +1,5 @@
 import type { Restore, RestoreMachines } from "../../backups/backup";
+import type { BlockedMember } from "../../changes/blocked";
 import type { ClusterState, UnreachableMember } from "../../changes/cluster-state";
 import { planSteps, describeStep, type Step } from "../../changes/compare";
 import { urlHost } from "../../cluster/addresses";
@@ -55,6 +56,10 @@ export class SshDeployment implements Deployment {
     return this.fleet.unreachable;
   }
 
+  get blocked(): readonly BlockedMember[] {
+    return this.fleet.blocked;
+  }
+
   backups(): SshBackupStore {
     return new SshBackupStore(this.fleet, this.options, this.io);
   }
@@ -104,6 +109,9 @@ export class SshDeployment implements Deployment {
       .map(({ member }) => member)
       .filter((name) => !steps.some(({ member }) => member === name));
     const updates = this.describeUpdates(steps, waiting, planned);
+    const repairs = machines.repairable.map(
+      ({ label }) => `${label}: repair the owners and modes of its files`,
+    );
     const cleanUps = fleet.former.map((host) => describeCleanUp(fleet, host));
 
     const receivers = machines.unstaged.map(([{ label }]) => label);
@@ -111,15 +119,15 @@ export class SshDeployment implements Deployment {
       receivers.length === 0 ? [] : [`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`];
 
     const run = async (): Promise<void> => {
+      await machines.repairFiles();
       await machines.renewCertificates();
       await machines.stageEtcd();
       await machines.save(clusterState.listed);
     };
-    const finish = (last: ClusterState) =>
-      machines.finish(fleet.unreachable.length > 0 ? planSteps(last) : []);
+    const finish = (last: ClusterState) => machines.finish(planSteps(last));
 
     return {
-      infrastructure: { ...NO_WORK, notes, run },
+      infrastructure: { ...NO_WORK, summary: repairs, notes, run },
       cleanUp: { ...NO_WORK, summary: [...updates, ...cleanUps], run: finish },
       describe: describeStep,
       outputs: () => outputsOf(fleet.cluster),
@@ -131,7 +139,7 @@ export class SshDeployment implements Deployment {
    * `etcd-0: update its files without a restart`.
    *
    * @param steps the planned member changes. Updates that are part of a step, e.g. a new member's files, are omitted.
-   * @param waiting names of the members whose changes are postponed while a machine is unreachable
+   * @param waiting names of the members whose changes are postponed while a member is unreachable or blocked
    * @param planned in a dry run, the certificates that a real run would have issued
    */
   private describeUpdates(steps: readonly Step[], waiting: string[], planned: readonly string[]): string[] {
@@ -200,8 +208,14 @@ export class SshDeployment implements Deployment {
       if (deleteData) {
         await Promise.all(
           hosts.map(async (host) => {
+            const { missingMount } = fleet.installedOn(host);
             await fleet.uninstall(host, "delete_data");
-            onLine(`${host.label}: uninstalled etcd, and deleted its data`);
+            if (missingMount === undefined) onLine(`${host.label}: uninstalled etcd, and deleted its data`);
+            else {
+              onLine(
+                `${host.label}: uninstalled etcd; its data remains on the disk of ${missingMount}, which is not mounted`,
+              );
+            }
           }),
         );
       }

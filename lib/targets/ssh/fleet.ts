@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import type { BlockedMember } from "../../changes/blocked";
 import type { UnreachableMember } from "../../changes/cluster-state";
 import { urlHost } from "../../cluster/addresses";
 import type { SshCluster, SshMachine } from "../../cluster/cluster";
@@ -13,6 +14,7 @@ import { replaceFile } from "../../common/replace-file";
 import { sshRecordFile } from "../../project/folders";
 import { MACHINE } from "../../rendering/machine-layout";
 import { lockedBy, runName } from "../lock";
+import { givenCertificates } from "./conflicts";
 import { SshConnection } from "./connection";
 import { HOLD_SECONDS, Host, HostLockedError, type Call, type Facts, type Held } from "./host";
 import { BACKUP_TIMER, installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
@@ -105,6 +107,15 @@ export class Fleet {
     });
   }
 
+  /** The members in the definition whose machines need a repair that only the user can do. */
+  get blocked(): BlockedMember[] {
+    return this.wanted.flatMap((host) => {
+      const { blocker } = this.installedOn(host);
+      if (blocker === undefined) return [];
+      return { name: host.label, message: `${host.label}: ${blocker.message}`, remedy: blocker.remedy };
+    });
+  }
+
   isRecordedMember({ machine }: Host): boolean {
     return this.record.members.some(({ peerUrls }) =>
       peerUrls[0]?.includes(`//${urlHost(machine.address)}:`),
@@ -159,7 +170,16 @@ export class Fleet {
   async inspect(hosts: readonly Host[] = this.own): Promise<void> {
     const tls = tlsSources(this.cluster, "").map(([name]) => `${MACHINE.tlsFolder}/${name}`);
     const call: Call = ["inspect", ...installedPaths(this.cluster), ...tls];
-    await Promise.all(hosts.map(async (host) => this.facts.set(host, await host.run([call]))));
+    await Promise.all(
+      hosts.map(async (host) => {
+        const given = [...givenCertificates(this.cluster, host), ...tokenKeys(this.cluster)];
+        const keys: Call[] = [
+          ["inspect_keys", "deniedOwnKeys", ...tls],
+          ["inspect_keys", "deniedGivenKeys", ...given],
+        ];
+        this.facts.set(host, await host.run([call, ...keys]));
+      }),
+    );
   }
 
   /**
@@ -279,3 +299,7 @@ export class Fleet {
 }
 
 const RUN_NAME = runName();
+
+/** Returns the paths of the keys in `etcd.settings.authToken`, such as `jwt,pub-key=PATH,priv-key=PATH`. */
+const tokenKeys = ({ etcd }: SshCluster): string[] =>
+  etcd.settings.authToken?.match(/(?<=(pub|priv)-key=)\/[^,]+/g) ?? [];

@@ -12,6 +12,7 @@ import { trustInFiles } from "../../project/trust";
 import { dataPaths, MACHINE, type MachineFile } from "../../rendering/machine-layout";
 import { parseEnvFile } from "../../rendering/parse-env-file";
 import { renderSshFiles } from "../../rendering/member-files";
+import { moveDataCommand, parseAccess, type Access } from "./access";
 import type { Call, Facts, Host } from "./host";
 
 const UNIT_FILE = "/etc/systemd/system/etcd.service";
@@ -25,7 +26,9 @@ export const startCopy = ({ etcd }: SshCluster): Call[] =>
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 /** The observed state of a member's machine: its etcd release, configuration, certificates, services and data. */
-export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
+export interface Installed extends Omit<ActualMember, "name" | "peerUrl" | keyof Access>, Access {
+  /** Mount point of the member's data disk if that is not mounted; otherwise undefined. */
+  readonly missingMount: string | undefined;
   readonly variables: ReadonlyMap<string, string>;
   /** The installed etcd release and the checksum of its tarball, as `RELEASE SHA256`; undefined if not installed. */
   readonly build: string | undefined;
@@ -34,7 +37,8 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
   /** The member's certificates, in PEM format. */
   readonly certificates: Readonly<Record<MemberPurpose, string>>;
   readonly isEnabled: boolean;
-  readonly takesBackups: boolean;
+  /** State of the backup timer. `partly on` means that it is either started or enabled, but not both. */
+  readonly timer: "on" | "partly on" | "off";
   readonly copyProgram: string | undefined;
   readonly hasPreparedRestore: boolean;
   /** ID of the restore that created the member's data; undefined if the data did not come from a restore. */
@@ -46,7 +50,9 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl"> {
 /** Parses the output of the remote shell function `inspect`: a machine's etcd release, files, services and data. */
 export function parseInstalled(facts: Facts, dataFolder: string): Installed {
   const { unit = "", env = "", files = "", logStart = "", started, release, binary, trust } = facts;
-  const { dataDir, oldDataPrefix } = dataPaths(dataFolder);
+  const missingMount = facts["missingMount"] || undefined;
+  // A log below the mount point of a missing disk may be an old copy.
+  const data = missingMount === undefined ? dataStateOf(facts) : "lost";
   const variables = variablesIn(env);
   const build = binary === undefined ? undefined : release;
   const unitChecksum = files.split("\n").find((line) => line.endsWith(UNIT_FILE));
@@ -55,22 +61,24 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
   const isFailing = /^SubState=start$/m.test(unit) && /^NRestarts=[1-9]/m.test(unit);
 
   return {
+    ...parseAccess(facts, dataFolder),
     isRunning: /^MainPID=[1-9]/m.test(unit) && !isFailing,
     hasPreparedRestore: Boolean(facts["prepared"]),
     restoreToken: /restored-([\w-]+)$/.exec(facts["restored"] ?? "")?.[1],
     isEnabled: /^UnitFileState=enabled$/m.test(unit),
-    takesBackups: facts["timer"] === "enabled",
+    timer: timerStateOf(facts),
     copyProgram: facts["copyProgram"],
-    data: dataStateOf(facts),
+    data,
+    missingMount,
     settings: settingsOf(variables, build, trust, unitChecksum),
     variables,
     build,
     dataRelease: parseRelease(dataRelease) && dataRelease,
     wasReady: started !== undefined,
     databaseBytes: Number(facts["databaseBytes"] ?? 0),
-    dataDir,
-    setAsideCommand: `sudo systemctl stop etcd && sudo mv -T ${dataDir} ${oldDataPrefix}$(date -u +%Y%m%dT%H%M%SZ)`,
-    logMemberId: memberIdInLog(Buffer.from(logStart.replace(/\s/g, ""), "hex")),
+    dataDir: dataPaths(dataFolder).dataDir,
+    setAsideCommand: `sudo systemctl stop etcd && ${moveDataCommand(dataFolder)}`,
+    logMemberId: data === "kept" ? memberIdInLog(Buffer.from(logStart.replace(/\s/g, ""), "hex")) : undefined,
     initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
     trust,
     certificates: {
@@ -85,6 +93,12 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
 function dataStateOf({ logs = "0", started }: Facts): Installed["data"] {
   if (logs !== "0") return "kept";
   return started === undefined ? "none" : "lost";
+}
+
+function timerStateOf({ timer = "" }: Facts): Installed["timer"] {
+  const isStarted = /^ActiveState=active$/m.test(timer);
+  if (isStarted !== /^UnitFileState=enabled$/m.test(timer)) return "partly on";
+  return isStarted ? "on" : "off";
 }
 
 /** Parses an env file, and skips invalid lines, so that one faulty manual edit does not hide the other variables. */
@@ -170,8 +184,10 @@ export class Installation {
   install(installed: Installed, existingCluster?: string): Call[] {
     return [
       ["prepare"],
+      ["repair_data"],
+      ...installed.repairs,
       ...(installed.build === this.build ? [] : [["install_binaries", this.build] as const]),
-      ...this.writeTls(installed),
+      ...this.writeTls(installed, installed.hasOldGroup),
       ...this.write(installed, this.files(existingCluster)),
       ...this.enable(),
     ];
@@ -188,7 +204,7 @@ export class Installation {
   outdated(installed: Installed, planned: readonly string[] = []): "certificates" | "files" | undefined {
     if (this.hasPlannedCertificate(planned) || this.writeTls(installed).length > 0) return "certificates";
     const hasUnits =
-      installed.isEnabled && installed.takesBackups === (this.cluster.etcd.backup !== undefined);
+      installed.isEnabled && installed.timer === (this.cluster.etcd.backup === undefined ? "off" : "on");
     const hasFiles = this.write(installed, this.refreshedFiles()).length === 0;
     return hasUnits && hasFiles && !installed.hasPreparedRestore ? undefined : "files";
   }
@@ -239,7 +255,7 @@ export class Installation {
     ];
   }
 
-  private writeTls(installed: Installed): Call[] {
+  private writeTls(installed: Installed, needsNewGroup = false): Call[] {
     const { trust } = installed;
     const wanted = wantedTrust(this.cluster);
     if (wanted === undefined) return trust === undefined ? [] : [["rm", `${MACHINE.tlsFolder}/trust`]];
@@ -250,7 +266,7 @@ export class Installation {
     const isSame = tls.every(([name, content]) =>
       hasFile(installed, `${MACHINE.tlsFolder}/${name}`, content),
     );
-    return isSame && trust === wanted ? [] : [["put_tls", "trust", wanted, ...tls.flat()]];
+    return isSame && trust === wanted && !needsNewGroup ? [] : [["put_tls", "trust", wanted, ...tls.flat()]];
   }
 
   private write(installed: Installed, files: readonly MachineFile[]): Call[] {

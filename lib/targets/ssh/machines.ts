@@ -1,5 +1,5 @@
 import { downloadTarball } from "../../binaries/fetch-tarball";
-import { membershipOf, type ClusterState } from "../../changes/cluster-state";
+import { findByName, membershipOf, type ClusterState } from "../../changes/cluster-state";
 import type { Step } from "../../changes/compare";
 import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
 import { errorsIn, exitCauseIn } from "../../changes/log-errors";
@@ -140,6 +140,7 @@ export class SshMachines implements Machines {
     const actual = fleet.hosts.map((host) => ({
       ...fleet.installedOn(host),
       name: host.label,
+      blocker: findByName(fleet.blocked, host.label),
       peerUrl: known.find(({ peerUrls }) => this.hostAt(peerUrls[0]) === host)?.peerUrls[0],
     }));
     const membership = membershipOf(actual, answer && { ...answer, listed: known }, recorded);
@@ -294,6 +295,23 @@ export class SshMachines implements Machines {
     if (host === undefined) return;
     const { moved } = (await this.fleet.tolerateOnFormerHost(host, host.change(["set_data_aside"]))) ?? {};
     if (moved !== undefined) this.io.onLine(`${memberName}: stopped, and moved its data to ${moved}`);
+  }
+
+  /** The running members whose files have wrong owners or modes. Stopped members are repaired when they start. */
+  get repairable(): Host[] {
+    const { fleet } = this;
+    return fleet.running.filter(
+      (host) => this.installations.has(host) && fleet.installedOn(host).repairs.length > 0,
+    );
+  }
+
+  /** Repairs the files of running members. This needs no quorum: without their keys, members do not respond. */
+  async repairFiles(): Promise<void> {
+    for (const host of this.repairable) {
+      await host.change(...this.fleet.installedOn(host).repairs);
+      this.io.onLine(`${host.label}: repaired the owners and modes of its files`);
+      await this.fleet.inspect([host]);
+    }
   }
 
   /** Installs new certificates on running members. This needs no quorum, so it works even if the old ones expired. */

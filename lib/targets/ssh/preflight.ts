@@ -64,12 +64,16 @@ export async function preflight(
 ): Promise<Map<Host, Architecture>> {
   const { cluster, wanted } = fleet;
   const usable = wanted.filter(({ failure }) => failure === undefined);
-  const isNew = (host: Host): boolean => fleet.installedOn(host).data !== "kept";
+  // Without its disk, a machine gets no member, and must not keep the others from starting.
+  const hasDisk = (host: Host): boolean => fleet.installedOn(host).missingMount === undefined;
+  const isNew = (host: Host): boolean => hasDisk(host) && fleet.installedOn(host).data !== "kept";
   const surveys = await Promise.all(usable.map((host) => surveyHost(cluster, host, isNew(host))));
 
   const problems = [
     ...unusable(wanted.filter((host) => !fleet.unreachable.some((member) => member.host === host))),
-    ...surveys.flatMap((survey) => hostProblems(fleet, survey, isNew(survey.host), isDryRun)),
+    ...surveys
+      .filter(({ host }) => hasDisk(host))
+      .flatMap((survey) => hostProblems(fleet, survey, isNew(survey.host), isDryRun)),
     ...clockProblems(surveys).map((problem) => ({ ...problem, isWarning: !isNew(problem.host) })),
     ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),
   ].sort((a, b) => wanted.indexOf(a.host) - wanted.indexOf(b.host));
@@ -116,7 +120,7 @@ function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isDryRun
   const ofFolder = hasConflict && !isDryRun ? [] : [...dataFolderProblems(fleet, host, facts, isNew)];
 
   const problems = [
-    ...systemProblems(fleet.cluster, host, facts),
+    ...systemProblems(fleet, host, facts),
     ...addressProblems(fleet, host, facts),
     ...routeProblems(fleet, host, facts, isNew),
     ...found,
@@ -169,7 +173,8 @@ const ownPaths = (cluster: SshCluster): string[] => [
   ...(cluster.tls?.pkiFolder === undefined ? [] : [MACHINE.tlsFolder]),
 ];
 
-function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterable<Problem> {
+function* systemProblems(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
+  const { cluster } = fleet;
   const { architecture: reported = "", systemd = "", missing, existing, selinux } = facts;
   const { release, sha256, downloadBaseUrl } = cluster.etcd;
 
@@ -204,7 +209,8 @@ function* systemProblems(cluster: SshCluster, host: Host, facts: Facts): Iterabl
     }
   }
 
-  if (facts["userNamespaces"] === "0") {
+  // Once the unit is installed, `parseAccess` knows whether it needs them.
+  if (facts["userNamespaces"] === "0" && !fleet.isOwn(host)) {
     yield {
       message: "user namespaces are turned off",
       remedy: "if etcd does not start, set PrivateUsers=no with `sudo systemctl edit etcd`",

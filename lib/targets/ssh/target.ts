@@ -1,15 +1,24 @@
-import type { BackupStore } from "../../backups/backup";
 import { findTools, type EtcdTools } from "../../binaries/tools";
 import type { SshCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { quotedCommand } from "../../common/advice";
-import { UsageError } from "../../common/errors";
+import { UsageError, type Diagnostic } from "../../common/errors";
 import { printNotice } from "../../common/print";
 import type { Io } from "../../project/io";
 import { selectMembers } from "../../project/options";
+import { MACHINE } from "../../rendering/machine-layout";
 import { renderSshFiles } from "../../rendering/member-files";
 import type { StateLocation } from "../../terraform/state";
-import type { Deployment, DeploymentTarget, LogRequest, MemberFile, MemberLog, OpenOptions } from "../target";
+import type {
+  Deployment,
+  DeploymentTarget,
+  LogRequest,
+  MemberFile,
+  MemberLog,
+  OpenOptions,
+  UseBackups,
+} from "../target";
+import type { MachineReport } from "../../verification/options";
 import { SshBackupStore } from "./backups";
 import { SshConnection } from "./connection";
 import { refuseOtherDataFolder } from "./data-folder";
@@ -44,14 +53,18 @@ export class SshTarget implements DeploymentTarget {
     });
   }
 
-  withBackups<T>(options: OpenOptions, io: Io, use: (store: BackupStore) => Promise<T>): Promise<T> {
+  withBackups<T>(options: OpenOptions, io: Io, use: UseBackups<T>): Promise<T> {
     return Fleet.with(this.cluster, { ...io, withoutLock: true }, (fleet) => {
       fleet.warnings.forEach((line) => printNotice(line));
       for (const { host, message } of unusable(fleet.hosts)) {
         printNotice(`warning: cannot read the backups on ${host.label}: ${message}`);
       }
       // Only `backup take` adds to this store. Restores and upgrades use that of the deployment.
-      return use(new SshBackupStore(fleet, { ...options, leavesReserve: true }, io));
+      const store = new SshBackupStore(fleet, { ...options, leavesReserve: true }, io);
+      return use(
+        store,
+        fleet.running.filter((host) => fleet.wanted.includes(host)).map((host) => machineReport(fleet, host)),
+      );
     });
   }
 
@@ -91,4 +104,26 @@ export class SshTarget implements DeploymentTarget {
       member.name === name ? renderSshFiles(this.cluster, member) : [],
     );
   }
+}
+
+/** Returns what would keep a running member from starting or from taking backups after a reboot. */
+function machineReport(fleet: Fleet, host: Host): MachineReport {
+  const { label: name } = host;
+  const { startProblem, blocker, data, variables, isEnabled, timer } = fleet.installedOn(host);
+  const causes = [
+    startProblem,
+    data === "kept" || blocker !== undefined ? undefined : "its data is missing",
+    variables.size > 0 ? undefined : `${MACHINE.envFile} is missing`,
+    isEnabled ? undefined : "etcd.service is not enabled",
+  ].filter((cause) => cause !== undefined);
+
+  const problems: Diagnostic[] = [];
+  if (causes.length > 0) {
+    const remedy = `Run ${quotedCommand("up")}, which repairs this or says how.`;
+    problems.push({ message: `${name} would not start again: ${causes.join("; ")}`, remedy });
+  }
+  if (timer !== "on") {
+    problems.push({ message: `the backup timer of ${name} is off`, remedy: `Run ${quotedCommand("up")}.` });
+  }
+  return { name, problems };
 }

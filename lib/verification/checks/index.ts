@@ -13,6 +13,7 @@ import { membership } from "./membership";
 import { osImage } from "./os-image";
 import { raftLag } from "./raft-lag";
 import { knownReleases, release } from "./releases";
+import { rebootReadiness } from "./reboot";
 import { sameData } from "./same-data";
 import { writeRead } from "./write-read";
 
@@ -43,4 +44,5 @@ export const allChecks: readonly Check[] = [
   diskLatency,
   writeRead,
   latestBackup,
+  rebootReadiness,
 ];

@@ -7,6 +7,7 @@ import { SCENARIOS } from "../scenarios/table";
 import { ENDPOINT_STATUS, parseEndpointStatus } from "../../support/endpoint-status";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
+import { mountDisk, moveDataToDisk, unmountDisk } from "../../support/lab/ssh/data-disk";
 import {
   etcdctl,
   expectRolled,
@@ -15,6 +16,7 @@ import {
   problemRow,
   refuses,
   RESTORE,
+  sudoCommands,
   TIMEOUT,
   underLoad,
   unitProperty,
@@ -144,6 +146,23 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     const after = await voters(lab);
     expect(after).toEqual({ ...before, etcd03: expect.any(String) as string });
     expect(after["etcd03"]).not.toBe(before["etcd03"]);
+  });
+
+  test("up: writes nothing in place of a missing disk, and keeps its data when it returns too late", async () => {
+    await moveDataToDisk(lab, "etcd03");
+    await unmountDisk(lab, "etcd03");
+    const missing = await refuses(lab, UP);
+    expect(missing).toContain("etcd03: its data was on a disk at /var/lib/etcd, which is not mounted");
+    for (const command of sudoCommands(missing).toReversed()) await lab.on("etcd03", command);
+    expect(await up(lab)).toContain("etcd03: promoted to a voting member");
+
+    await lab.on("etcd03", "systemctl stop etcd");
+    await mountDisk(lab, "etcd03");
+    expect(await refuses(lab, UP)).toMatch(
+      /etcd03 has the data of member \w+, which is not in the member list/,
+    );
+    await unmountDisk(lab, "etcd03");
+    expect(await up(lab)).toContain("etcd03: started");
   });
 
   test("verify, status and etcdctl: connect through SSH if the client port is closed", async () => {

@@ -37,6 +37,9 @@ export async function refuses(
 export const problemRow = (machine: string, message: string): RegExp =>
   new RegExp(`^\\W*${machine}\\b.*${message}`, "m");
 
+/** Returns the commands with sudo that some advice quotes. */
+export const sudoCommands = (output: string): string[] => output.match(/(?<=`)sudo [^`]+/g) ?? [];
+
 /** IDs of the voting members, by name. Fails if the cluster has any other member. */
 export async function voters(lab: SshLab): Promise<Record<string, string>> {
   const list = await etcdctl(lab, "member", "list");
