@@ -62,6 +62,13 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
     }
   });
 
+  test("prepare: does not change the owner of the data, which a running etcd may need", async () => {
+    const folder = MACHINE.dataDir;
+    expect(
+      await run(`install -d -o 700 ${folder}; create_user() { :; }; prepare; stat -c %u ${folder}`),
+    ).toBe("700");
+  });
+
   test("store_backup: leaves the reserve only if asked, and only on etcd's disk", async () => {
     const output = await run(`mount -t tmpfs -o size=600m tmpfs /var/lib
       mount -t tmpfs -o size=300m tmpfs /var/cache

@@ -102,20 +102,18 @@ function restartReasonOf({ missingAccount, deniedData }: Facts, hasOldGroup: boo
 const cannotUse = (paths: readonly string[]): string => `the user etcd cannot use ${joinAnd(paths)}`;
 
 function missingDisk(mountPoint: string, { logs }: Facts, dataFolder: string): Diagnostic {
-  const { dataDir } = dataPaths(dataFolder);
-  const remedy = [
-    `mount that disk or a new one at ${mountPoint}, also at boot, and run the same command again`,
-    `to do without a disk, keep it from being mounted again, and run \`sudo rm ${MACHINE.mountFile}\` on its machine`,
-  ];
-  // A member must not start with a log that lacks writes which it has acknowledged.
-  if (logs !== "0") {
-    remedy.push(
-      `before that, run \`${moveDataCommand(dataFolder)}\`, unless ${dataDir} is a current copy of that disk`,
-    );
-  }
+  const forget = `sudo rm ${MACHINE.mountFile}`;
+  // A member must not start with an old copy of its log, which lacks writes that it has acknowledged.
+  const withoutDisk =
+    logs === "0"
+      ? `run \`${forget}\` on its machine`
+      : `run \`${moveDataCommand(dataFolder)} && ${forget}\` on its machine; omit mv if that folder is a current copy`;
   return {
     message: `its data was on a disk at ${mountPoint}, which is not mounted`,
-    remedy: remedy.join("\n"),
+    remedy: [
+      `mount that disk or a new one at ${mountPoint}, also at boot, and run the same command again`,
+      `to do without a disk instead, keep it from being mounted again, and ${withoutDisk}`,
+    ].join("\n"),
   };
 }
 
@@ -136,7 +134,7 @@ function accessBlocker(facts: Facts): Diagnostic | undefined {
     .map(({ path }) => path);
   if (programs.length > 0) {
     return {
-      message: cannotUse(programs),
+      message: `cannot run ${joinAnd(programs)}`,
       remedy: `remove the cause, such as the mount option noexec, a closed folder or an ACL, and run ${up}`,
     };
   }

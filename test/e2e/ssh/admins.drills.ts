@@ -19,7 +19,7 @@ import {
 import { noexec } from "../../support/lab/ssh/faults";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { STEP_MS } from "../../support/timeouts";
+import { STEP_MS, WAIT } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const ROLL = ["roll", "--all", "--yes", "--timeout", TIMEOUT];
@@ -133,7 +133,7 @@ describe("owners and modes", OPTIONS, () => {
     expect(await colour(), "lost write").toBe("green");
   });
 
-  test("restore: changes no owner under a running member that has old IDs", async () => {
+  test("restore: starts the members again after new IDs", async () => {
     await lab.succeeds("backup", "take");
     await onAll(NEW_IDS, "701");
     expect(await lab.succeeds(...RESTORE)).not.toContain("may lack");
@@ -158,7 +158,8 @@ describe("owners and modes", OPTIONS, () => {
     const [edit = ""] = sudoCommands(await fails("roll", "etcd02", "--yes"));
     expect(await processes()).toEqual(before);
 
-    const editor = `#!/bin/sh\nprintf '[Service]\\nPrivateUsers=no\\n' >"$1"`;
+    // systemd passes a line number first.
+    const editor = `#!/bin/sh\nprintf '[Service]\\nPrivateUsers=no\\n' >"$2"`;
     await lab.on("etcd02", 'echo "$1" | install /dev/stdin /usr/local/bin/editor', editor);
     await lab.on("etcd02", 'script --quiet --return --command "$1" /dev/null', edit);
     await lab.succeeds("roll", "etcd02", "--yes", "--timeout", TIMEOUT);
@@ -193,6 +194,16 @@ describe("owners and modes", OPTIONS, () => {
     await expectRepaired();
   });
 });
+
+/** Restarts a member with the data that the last restore has moved away, as a VM snapshot would. */
+async function returnToOldData(machine: string): Promise<void> {
+  await lab.on(
+    machine,
+    `systemctl stop etcd; cd /var/lib/etcd; rm -r data/member
+     mv "$(ls -d old-data-*.prod-* | tail -n 1)/member" data/; systemctl start --no-block etcd`,
+  );
+  await expect.poll(() => unitProperty(lab, machine, "MainPID"), WAIT).not.toBe("0");
+}
 
 describe("disks", OPTIONS, () => {
   useCluster();
@@ -238,8 +249,7 @@ describe("disks", OPTIONS, () => {
   });
 
   test("up: does without a disk after its advice, and does not start the old log", async () => {
-    const [remove = "", move = ""] = sudoCommands(await fails(...UP));
-    await lab.on("etcd03", `${move}; ${remove}`);
+    await lab.on("etcd03", sudoCommands(await fails(...UP))[0]!);
     expect(await up(lab)).toContain("etcd03: promoted");
   });
 
@@ -254,15 +264,27 @@ describe("disks", OPTIONS, () => {
 
   test("roll: does not restart a member with the data from before a restore", async () => {
     await lab.succeeds(...RESTORE);
-    const goBack = `systemctl stop etcd; cd /var/lib/etcd; rm -r data/member
-      mv old-data-*.prod-*/member data/; systemctl start --no-block etcd`;
-    await lab.on("etcd02", goBack);
-    await expect.poll(() => unitProperty(lab, "etcd02", "MainPID"), { timeout: STEP_MS }).not.toBe("0");
+    await returnToOldData("etcd02");
 
     const output = await refuses(lab, ROLL);
     expect(output).toMatch(/etcd02 has the data of member[^]*have to wait:\n.*etcd0[13]: restart/);
     await lab.on("etcd02", sudoCommands(output)[0]!);
     expect(await up(lab)).toContain("etcd02: promoted");
+  });
+
+  test("up: keeps the only copy of the newest writes, which a restore brings back as documented", async () => {
+    await lab.succeeds(...RESTORE, "--start-over");
+    await etcdctl(lab, "put", "colour", "red");
+    await lab.on("etcd03", "systemctl stop etcd");
+    await Promise.all(["etcd01", "etcd02"].map(returnToOldData));
+    await lab.on("etcd01", "systemctl start etcd");
+    await lab.on("etcd02", "systemctl start etcd");
+    expect(await refuses(lab, UP)).toMatch(/etcd03 has the data of member[^]*#data-of-an-unknown-member/);
+
+    const copy = 'ssh "admin@$1" sudo cat /var/lib/etcd/data/member/snap/db >newest.db';
+    expect((await lab.shell(copy, lab.address("etcd03"))).code).toBe(0);
+    await lab.succeeds(...RESTORE, "--from", "newest.db");
+    expect(await colour(), "lost write").toBe("red");
   });
 
   test("up: accepts a new disk in place of the missing one", async () => {

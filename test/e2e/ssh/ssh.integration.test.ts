@@ -153,7 +153,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await unmountDisk(lab, "etcd03");
     const missing = await refuses(lab, UP);
     expect(missing).toContain("etcd03: its data was on a disk at /var/lib/etcd, which is not mounted");
-    for (const command of sudoCommands(missing).toReversed()) await lab.on("etcd03", command);
+    await lab.on("etcd03", sudoCommands(missing)[0]!);
     expect(await up(lab)).toContain("etcd03: promoted to a voting member");
 
     await lab.on("etcd03", "systemctl stop etcd");
