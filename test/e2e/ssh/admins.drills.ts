@@ -279,7 +279,7 @@ describe("disks", OPTIONS, () => {
     await Promise.all(["etcd01", "etcd02"].map(returnToOldData));
     await lab.on("etcd01", "systemctl start etcd");
     await lab.on("etcd02", "systemctl start etcd");
-    expect(await refuses(lab, UP)).toMatch(/etcd03 has the data of member[^]*#data-of-an-unknown-member/);
+    expect(await fails(...UP)).toMatch(/etcd03 has the data of member[^]*#data-of-an-unknown-member/);
 
     const copy = 'ssh "admin@$1" sudo cat /var/lib/etcd/data/member/snap/db >newest.db';
     expect((await lab.shell(copy, lab.address("etcd03"))).code).toBe(0);
