@@ -46,9 +46,11 @@ export function* dataFolderProblems(
   }
 
   if (openDataFolder !== undefined) {
+    const folder = quoteForShell(openDataFolder);
     yield {
       message: `${openDataFolder} must belong to root, and others must not be able to write to it`,
-      remedy: `if nothing else uses it, run \`sudo chown root: ${quoteForShell(openDataFolder)} && sudo chmod go-w ${quoteForShell(openDataFolder)}\``,
+      // The mode comes first: the user etcd may own the folder, and a running member exits if it cannot enter it.
+      remedy: `if nothing else uses it, run \`sudo chmod go-w,o+x ${folder} && sudo chown root: ${folder}\``,
       isWarning: !isNew,
     };
   }

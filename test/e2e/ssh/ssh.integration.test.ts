@@ -104,6 +104,22 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await lab.fingerprint()).toEqual(before);
   });
 
+  test("up: advises a repair of the data folder that never locks out the running members", async () => {
+    const processes = () => Promise.all(THREE.map((name) => unitProperty(lab, name, "InvocationID")));
+    const before = await processes();
+    // CIS benchmarks ask for this.
+    for (const name of THREE) await lab.on(name, "chown etcd: /var/lib/etcd; chmod 700 /var/lib/etcd");
+    const output = await lab.succeeds("up", "--dry-run");
+    for (const name of THREE) {
+      const advice = problemRow(`warning: ${name}`, "must belong to root.*`(.+)`").exec(output)![1]!;
+      // etcd opens the folder only every 30 s, so access is checked after each command.
+      for (const command of advice.split(" && "))
+        await lab.on(name, `${command}; runuser -u etcd -- ls /var/lib/etcd/data/member/wal`);
+    }
+    expect(await up(lab)).not.toContain("must belong to root");
+    expect(await processes()).toEqual(before);
+  });
+
   test("etcdctl: endpoint status, put, get and leases work as in a tutorial", async () => {
     const statuses = parseEndpointStatus(await etcdctl(lab, ...ENDPOINT_STATUS));
     expect(statuses.map(({ endpoint }) => endpoint).toSorted()).toEqual(
