@@ -22,7 +22,7 @@ const oldEtcdProblem = (message: string, otherwise?: string): Problem => ({
 });
 
 export function conflicts(fleet: Fleet, host: Host, facts: Facts): Problem[] {
-  const foreign = ownershipProblem(fleet, host);
+  const foreign = ownershipProblem(fleet, host, facts);
   if (foreign !== undefined) return [foreign];
 
   return [
@@ -32,15 +32,18 @@ export function conflicts(fleet: Fleet, host: Host, facts: Facts): Problem[] {
   ];
 }
 
-function ownershipProblem(fleet: Fleet, host: Host): Problem | undefined {
+function ownershipProblem(fleet: Fleet, host: Host, { existing }: Facts): Problem | undefined {
+  const copyRecord = `if the machine belongs to this cluster, copy the file from another member, or from ${sshRecordFile(fleet.cluster.name)}`;
   if (fleet.hasInvalidRecord(host)) {
-    return {
-      message: `${MACHINE.recordFile} is invalid`,
-      remedy: `if the machine belongs to this cluster, replace the file with that of another member, or with ${sshRecordFile(fleet.cluster.name)}`,
-    };
+    return { message: `${MACHINE.recordFile} is invalid`, remedy: copyRecord };
   }
 
   const record = fleet.recordOn(host);
+  // A reinstalled machine can have a different etcd, but not our script.
+  const isOurMember = fleet.isRecordedMember(host) && lines(existing).includes(MACHINE.checkDataScript);
+  if (record === undefined && isOurMember) {
+    return { message: `${MACHINE.recordFile} is missing`, remedy: copyRecord };
+  }
   if (record === undefined || fleet.isOwn(host)) return undefined;
 
   const mayBeRenamed = record.name !== fleet.cluster.name && fleet.own.length === 0;
@@ -101,8 +104,10 @@ function* busyPorts(fleet: Fleet, host: Host, facts: Facts): Iterable<Problem> {
     // The name of a process has up to 15 bytes of any kind.
     const [, name, pid] = /\(\("(.{0,15})",pid=(\d+),/s.exec(facts[`listener${port}`] ?? "") ?? [];
     // systemd may have started the member since it was inspected.
-    const isOwn = (isRunning || pid === facts["mainPid"]) && urls.some((url) => url.endsWith(`:${port}`));
-    if (isOwn || !lines(facts["ports"]).includes(String(port))) continue;
+    const isOwnProcess = fleet.isOwn(host) && pid === facts["mainPid"];
+    // Without `ss`, the process is unknown. Without etcd.env, so are the member's URLs.
+    const isOwnPort = isRunning && (urls.length === 0 || urls.some((url) => url.endsWith(`:${port}`)));
+    if (isOwnProcess || isOwnPort || !lines(facts["ports"]).includes(String(port))) continue;
 
     // Without `ss`, the name is unknown.
     const isEtcd = name === undefined ? etcdPaths(fleet.cluster, host, facts).length > 0 : name === "etcd";
