@@ -2,6 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
+import { failureTolerance } from "../../cluster/cluster";
 import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError, type Diagnostic } from "../../common/errors";
@@ -187,4 +188,29 @@ function isRenewal(next: X509Certificate, old: X509Certificate, caFile: string):
     next.subject === old.subject &&
     namesOf(next).toSorted().join() === namesOf(old).toSorted().join()
   );
+}
+
+/**
+ * Warns that the TLS private keys on machines that could not be cleaned up still give access to the cluster. Their
+ * certificates are not revoked, so etcd accepts them until they expire.
+ */
+export function warnAboutKeys(fleet: Fleet, lost: readonly Host[], { onLine }: Progress): void {
+  const { tls, members } = fleet.cluster;
+  if (tls === undefined || lost.length === 0) return;
+
+  for (const { name, address } of lost.map(({ machine }) => machine)) {
+    const isMember = members.some((member) => member.name === name);
+    // etcd cannot distinguish a member's old certificate from its new one, so the old key keeps the member's role.
+    const role = isMember ? " (with authentication, the role root)" : "";
+    onLine(
+      `warning: the key of the old machine of ${name} (${address}) keeps its access${role} until its certificate expires`,
+    );
+  }
+
+  const flag = failureTolerance(members.length) === 0 ? " --allow-downtime" : "";
+  const remedy =
+    tls.pkiFolder === undefined
+      ? "replace your CAs in three steps: see docs/certificates.md#replace-your-own-cas"
+      : `run ${quotedCommand(`pki rotate-ca${flag}`)} three times`;
+  onLine(`  if a machine or its disk may be in the wrong hands, ${remedy}`);
 }

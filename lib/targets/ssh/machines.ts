@@ -15,16 +15,16 @@ import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { WAIT_LONGER } from "../../changes/time-limit";
 import { addressOf, pause } from "../../client";
 import type { ListedMember } from "../../client/member-status";
-import { failureTolerance, hasManagedPki } from "../../cluster/cluster";
+import { hasManagedPki } from "../../cluster/cluster";
 import { tarballUrl, type Architecture } from "../../cluster/etcd-release";
-import { commandFor, quotedCommand } from "../../common/advice";
+import { commandFor } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { withHeartbeat } from "../../common/heartbeat";
 import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
 import { keepsTrust, checkOperatorKey, operatorTls } from "../../project/trust";
 import type { OpenOptions } from "../target";
-import { changedPairs, installPairs, type Pair } from "./certificates";
+import { changedPairs, installPairs, warnAboutKeys, type Pair } from "./certificates";
 import { isDirectlyReachable } from "./connection";
 import type { Fleet } from "./fleet";
 import type { Call, Facts, Host } from "./host";
@@ -371,35 +371,9 @@ export class SshMachines implements Machines {
         `warning: etcd, its data and its keys remain on ${addresses}: see docs/ssh.md#clean-up-a-former-machine`,
       );
     }
-    this.warnAboutKeys([...this.emptied, ...lost]);
+    warnAboutKeys(fleet, [...this.emptied, ...lost], this.io);
 
     fleet.former = fleet.former.filter((host) => !gone.includes(host));
     await fleet.save();
-  }
-
-  /**
-   * Warns that the TLS private keys on machines that could not be cleaned up still give access to the cluster. Their
-   * certificates are not revoked, so etcd accepts them until they expire.
-   */
-  private warnAboutKeys(lost: readonly Host[]): void {
-    const { tls, members } = this.fleet.cluster;
-    if (tls === undefined || lost.length === 0) return;
-
-    const { onLine } = this.io;
-    for (const { name, address } of lost.map(({ machine }) => machine)) {
-      const isMember = members.some((member) => member.name === name);
-      // etcd cannot distinguish a member's old certificate from its new one, so the old key keeps the member's role.
-      const role = isMember ? " (with authentication, the role root)" : "";
-      onLine(
-        `warning: the key of the old machine of ${name} (${address}) keeps its access${role} until its certificate expires`,
-      );
-    }
-
-    const flag = failureTolerance(members.length) === 0 ? " --allow-downtime" : "";
-    const remedy =
-      tls.pkiFolder === undefined
-        ? `replace your CAs and all certificates, and run ${quotedCommand(`roll --all${flag}`)}`
-        : `run ${quotedCommand(`pki rotate-ca${flag}`)} three times`;
-    onLine(`  if a machine or its disk may be in the wrong hands, ${remedy}`);
   }
 }
