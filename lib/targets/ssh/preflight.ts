@@ -298,7 +298,7 @@ function* capacityProblems(
   if (writeMs > SLOW_DISK_MS) {
     yield {
       message: `slow disk: a write takes ${Math.ceil(writeMs)} ms, and etcd needs less than ${SLOW_DISK_MS} ms`,
-      remedy: `mount an SSD at ${dataDir}`,
+      remedy: "use an SSD, and move one member at a time: see docs/ssh.md#move-to-a-faster-disk",
       isWarning: true,
     };
   }

@@ -72,7 +72,7 @@ function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics, isNamed: 
   // This is only a warning, because a disk slow enough to harm the cluster makes other checks time out.
   return warned(
     `${reason}; recommended: below ${limitMs} ms`,
-    "Use a dedicated, faster disk (SSD). If the disk is fast enough, etcd needs more CPU. Restarting the member resets the measurement.",
+    "Use a dedicated, faster disk (SSD); for the target ssh, see docs/ssh.md#move-to-a-faster-disk. If the disk is fast enough, etcd needs more CPU. A restart resets the measurement. Stop only one member at a time.",
   );
 }
 
