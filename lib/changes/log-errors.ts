@@ -32,6 +32,8 @@ const CAUSES = {
   "port in use": /address already in use/i,
   removed: /permanently removed from the cluster|member has been removed|member was removed/i,
   setting: /verify(ing)? flags|invalid value|invalid flag|token provider|auth token|invalid auth options/i,
+  // Go's runtime reports these as fatal errors, which would otherwise count as damage.
+  limits: /cannot allocate memory|out of memory|failed to (reserve|allocate)|too many open files|newosproc/i,
   // etcd panics for many kinds of damage, with messages such as "cannot use none as id".
   damage:
     /crc mismatch|corrupt|data inconsistency|invalid database|recover v3 backend|snapshot file|failed to open WAL|panic:|fatal error:/i,

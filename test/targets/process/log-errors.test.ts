@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { reasonIn } from "../../../lib/changes/log-errors";
+import { exitCauseIn, reasonIn } from "../../../lib/changes/log-errors";
 
 // Lines from the logs of etcd 3.5.16.
 test.each([
@@ -29,4 +29,14 @@ test.each([
   ["goroutine 1 [running]:", undefined],
 ])("reasonIn: %s", (line, reason) => {
   expect(reasonIn(line)).toBe(reason);
+});
+
+test.each([
+  ["fatal error: failed to reserve page summary memory", "limits"],
+  ["fatal error: runtime: out of memory", "limits"],
+  ["panic: failed to open database: cannot allocate memory", "limits"],
+  ["failed to open WAL: open 0.wal: too many open files", "limits"],
+  ["panic: cannot use none as id", "damage"],
+])("exitCauseIn: %s", (line, cause) => {
+  expect(exitCauseIn([line])).toBe(cause);
 });

@@ -19,9 +19,11 @@ const ADVICE: Readonly<Record<ExitCause, (folder: MemberFolder) => string>> = {
   removed: (folder) =>
     `the member was removed with \`etcdctl member remove\`. To add it again, ${moveAway(folder, "removed")}`,
   setting: () => "correct this setting in the definition, then run the same command again",
+  limits: () =>
+    "free some memory, or raise the limits that `ulimit -a` shows, then run the same command again",
   damage: (folder) =>
     `its data is probably damaged. If the other members are healthy, ${moveAway(folder, "damaged")}\n` +
-    "Otherwise restore a snapshot: see docs/recovery.md#lost-quorum of cdktf-etcd",
+    "Otherwise, see docs/recovery.md#lost-quorum of cdktf-etcd",
 };
 
 function moveAway({ dataDir }: MemberFolder, suffix: string): string {
