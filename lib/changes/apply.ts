@@ -25,8 +25,9 @@ import { downtimeError } from "./guards";
 import type { WaitOptions } from "./health";
 import { DamagedDataError, LostDataError, StateChangedError, type Machines } from "./machines";
 import { abandonedDowngradeIn } from "./releases";
+import { hasNeverRun } from "./remaining-data";
 import { carryOut, discardFirstAttempt, noQuorum, setDamagedDataAside, untilObserved } from "./steps";
-import type { StepContext } from "./steps";
+import { tooManyDamaged, type StepContext } from "./steps";
 import { largestDatabaseBytes, timeLimitMs, type TimeLimit } from "./time-limit";
 import { mustWait } from "./unreachable";
 
@@ -75,9 +76,9 @@ export async function applyChanges(
     const due = rollout.dueSteps(steps, state);
 
     // Without a quorum, the removals are not known.
-    if (options.onlyRemovals && !state.hasQuorum) await rollout.requireQuorum();
+    if (options.onlyRemovals && !state.hasQuorum) await rollout.requireQuorum(state);
     else if (due.length > 0) await rollout.carryOut(due, state);
-    else if (steps.length > 0 || rollout.isForming(state)) await rollout.waitForLeader(steps);
+    else if (steps.length > 0 || rollout.isForming(state)) await rollout.waitForLeader(steps, state);
     else if (await rollout.isFinished(state)) return state;
   }
 }
@@ -153,7 +154,7 @@ class Rollout {
       await carryOutAll(steps, { ...this.wait, state, machines, requireCompared });
     } catch (error) {
       if (!(error instanceof StateChangedError)) throw error;
-      if (this.cannotElect) throw noQuorum();
+      if (this.cannotElect) throw noQuorum(state);
       return;
     }
 
@@ -203,8 +204,8 @@ class Rollout {
     });
   }
 
-  async requireQuorum(): Promise<void> {
-    if (!(await untilObserved(this.machines, this.wait, ({ hasQuorum }) => hasQuorum))) throw noQuorum();
+  async requireQuorum(state: ClusterState): Promise<void> {
+    if (!(await untilObserved(this.machines, this.wait, ({ hasQuorum }) => hasQuorum))) throw noQuorum(state);
   }
 
   /** Whether the members of a new cluster have yet to elect their first leader. */
@@ -217,12 +218,12 @@ class Rollout {
    *
    * @throws on a timeout, unless the planned `steps` include a member restart
    */
-  async waitForLeader(steps: readonly Step[]): Promise<void> {
+  async waitForLeader(steps: readonly Step[], state: ClusterState): Promise<void> {
     this.wait.onLine("waiting until the members elect a leader");
     // One possible cause is that the members' certificate files were moved.
     this.cannotElect = !(await this.untilLeaderOrWork());
     // A restart may restore the quorum.
-    if (this.cannotElect && !steps.some(({ kind }) => kind === "restart")) throw noQuorum();
+    if (this.cannotElect && !steps.some(({ kind }) => kind === "restart")) throw noQuorum(state);
   }
 
   /**
@@ -302,14 +303,15 @@ async function carryOutAll(steps: readonly Step[], options: StepContext): Promis
 }
 
 /** Throws one error for the failures of parallel operations on members. Does nothing if `errors` is empty. */
-function throwCombined(errors: readonly unknown[], { listed }: ClusterState): void {
+function throwCombined(errors: readonly unknown[], state: ClusterState): void {
   const [first, ...others] = errors;
   if (first === undefined) return;
   if (others.length === 0 || !errors.every((error) => error instanceof ExternalError)) throw first as Error;
 
   const message = errors.map((error) => error.message).join("\n");
   const damaged = errors.filter((error) => error instanceof DamagedDataError);
-  if (damaged.length > failureTolerance(votersOf(listed).length)) throw new LostDataError(message);
+  const tolerance = failureTolerance(votersOf(state.listed).length);
+  if (!hasNeverRun(state) && damaged.length > tolerance) throw tooManyDamaged(message);
 
   // The remedy for lost data is about the whole cluster. It comes last, because `up` adds the restore to it.
   const lost = errors.findLast((error) => error instanceof LostDataError);

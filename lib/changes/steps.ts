@@ -23,6 +23,7 @@ import {
   type Machines,
   type StartOptions,
 } from "./machines";
+import { hasNeverRun, remainingData } from "./remaining-data";
 import { WAIT_LONGER } from "./time-limit";
 
 export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOthers"> {
@@ -41,9 +42,27 @@ export interface StepContext extends WaitOptions, Pick<StartOptions, "withAllOth
 
 const POLL_MS = 100;
 
-export const noQuorum = (): ExternalError =>
-  new ExternalError("the members have no quorum, so they cannot be changed", {
-    remedy: `see ${quotedCommand("verify")}; members that still run must be in the definition until the quorum is back\n${WAIT_LONGER}\nif most members are lost, remove them from the definition, and run ${quotedCommand("restore")}`,
+export function noQuorum(state: ClusterState): ExternalError {
+  const lines = [
+    `see ${quotedCommand("verify")}; members that still run must be in the definition until the quorum is back`,
+    WAIT_LONGER,
+  ];
+  if (!hasNeverRun(state)) {
+    lines.push(
+      ...remainingData(state),
+      `if most members are lost, remove them from the definition, and run ${quotedCommand("restore")}`,
+    );
+  }
+  return new ExternalError("the members have no quorum, so they cannot be changed", {
+    remedy: lines.join("\n"),
+  });
+}
+
+/** Creates the error for too many members that exit as if their data were damaged. etcd also panics for other reasons. */
+export const tooManyDamaged = (message: string, cause?: unknown): LostDataError =>
+  new LostDataError(message, {
+    remedy: `see ${quotedCommand("logs")}; if the cause is not damaged data, fix it, and run the same command again`,
+    cause,
   });
 
 /** Polls the cluster's state until `isReached` returns true. Returns false after a timeout. */
@@ -93,7 +112,7 @@ async function start(step: Step, context: StepContext): Promise<void> {
       throw error;
     }
     onLine(error.message);
-    if (isNeeded && !(await untilObserved(machines, context, (now) => now.hasQuorum))) throw noQuorum();
+    if (isNeeded && !(await untilObserved(machines, context, (now) => now.hasQuorum))) throw noQuorum(state);
   }
 }
 
@@ -111,7 +130,7 @@ export async function setDamagedDataAside(
   const { listed, actual } = await machines.observe();
   const others = votersOf(othersThan(name, listed));
   const needed = quorum(votersOf(listed).length);
-  if (others.length < needed) throw new LostDataError(error.message, { cause: error });
+  if (others.length < needed) throw tooManyDamaged(error.message, error);
 
   // If it was the leader, the others may still be electing a new one.
   const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
@@ -202,7 +221,7 @@ async function remove({ member: name }: Step, context: StepContext): Promise<voi
     // While the saved member list has it, a start without a quorum may need its data.
     const isSaved = ({ hasQuorum, listed }: ClusterState): boolean =>
       hasQuorum && !listed.some(({ id }) => id === entry.id);
-    if (!(await untilObserved(machines, context, isSaved))) throw noQuorum();
+    if (!(await untilObserved(machines, context, isSaved))) throw noQuorum(state);
   }
 
   await stopAndSetAside(name, machines);

@@ -1,6 +1,7 @@
 import { backupName, type Backup } from "../../backups/backup";
 import { formatTime, oldestFirst } from "../../backups/select";
 import { LostDataError } from "../../changes/machines";
+import { hasNeverRun, remainingData } from "../../changes/remaining-data";
 import { commandFor } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { quoteForShell } from "../../common/messages";
@@ -17,7 +18,7 @@ export async function withRestoreAdvice<T>(
   try {
     return await work();
   } catch (error) {
-    if (!(error instanceof LostDataError)) throw error;
+    if (!(error instanceof LostDataError) || hasNeverRun(survey.clusterState)) throw error;
 
     const backups = await oldestFirst(deployment.backups()).catch(() => undefined);
     const latest = backups?.findLast(({ kind }) => kind === "regular") ?? backups?.at(-1);
@@ -32,7 +33,8 @@ function restoreAdvice(latest: Backup | undefined, survey: Survey, { stack }: De
   const { actual, hasQuorum } = survey.clusterState;
   const restore = (from: string): string => `\`${commandFor("restore")} --from ${quoteForShell(from)}\``;
 
-  const lines: string[] = [];
+  const remaining = remainingData(survey.clusterState);
+  const lines = [...remaining];
   if (!hasQuorum && actual.some(({ isRunning, data }) => isRunning && data === "kept")) {
     lines.push(
       `a member that still runs may have the newest data: first save it with \`${commandFor("backup take")} --without-quorum\`, which prints how to restore it`,
@@ -47,7 +49,7 @@ function restoreAdvice(latest: Backup | undefined, survey: Survey, { stack }: De
   if (latest || database) return lines;
 
   lines.push(`no backup found; to restore a snapshot, run ${restore("FILE")}`);
-  if (stack === undefined) {
+  if (stack === undefined && remaining.length === 0) {
     lines.push(`to start an empty cluster instead, run \`${commandFor("down")} --delete-data\` first`);
   }
   return lines;

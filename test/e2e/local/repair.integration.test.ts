@@ -25,8 +25,12 @@ const up = (): Promise<string> => project.succeeds("up");
 /** Kills a member and overwrites its write-ahead log. */
 async function damage(member: string): Promise<void> {
   await project.signal(member, "SIGKILL");
+  damageLog(member);
+}
+
+function damageLog(member: string, letter = "x"): void {
   const log = join(project.memberFolder(member).dataDir, "member", "wal");
-  for (const name of readdirSync(log)) writeFileSync(join(log, name), "x".repeat(4096));
+  for (const name of readdirSync(log)) writeFileSync(join(log, name), letter.repeat(4096));
 }
 
 describe("a local cluster", { timeout: SLOW_MS }, () => {
@@ -96,5 +100,28 @@ describe("a local cluster", { timeout: SLOW_MS }, () => {
     await project.succeeds("restore", "--from", name, "--yes");
     expect(project.running()["etcd-0"]?.peerUrl).toBe(`https://127.0.0.1:${port}`);
     expect(await project.succeeds("etcdctl", "get", "/during"), "lost write").toContain("yes");
+  });
+
+  test("up: names the members with data when it advises a restore, and does not offer to delete it", async () => {
+    await project.succeeds("down");
+    // Equal logs would count as copies of each other.
+    damageLog("etcd-1", "x");
+    damageLog("etcd-2", "y");
+    const { code, stderr } = await run("up");
+    expect(code, stderr).toBe(4);
+    expect(stderr).toContain("if the cause is not damaged data, fix it");
+    expect(stderr).toMatch(/etcd-0, etcd-1 and etcd-2 may still have data[^]*restore --from/);
+    expect(stderr).not.toContain("--delete-data");
+  });
+
+  test("up: offers no restore if the members of a new cluster do not start, even the second time", async () => {
+    await project.succeeds("down", "--delete-data");
+    await project.define({ etcd: { settings: { authToken: "jwt,pub-key=/missing.pub,sign-method=RS256" } } });
+    for (const attempt of ["first", "second"]) {
+      const { code, stderr } = await run("up");
+      expect(code, stderr).toBe(4);
+      expect(stderr, attempt).toContain("correct this setting in the definition");
+      expect(stderr, attempt).not.toMatch(/restore|--delete-data/);
+    }
   });
 });
