@@ -58,7 +58,7 @@ export function noQuorum(state: ClusterState): ExternalError {
   });
 }
 
-/** Creates the error for too many members that exit as if their data were damaged. etcd also panics for other reasons. */
+/** Creates the error for too many members whose data seems damaged. etcd also panics for other reasons. */
 export const tooManyDamaged = (message: string, cause?: unknown): LostDataError =>
   new LostDataError(message, {
     remedy: `see ${quotedCommand("logs")}; if the cause is not damaged data, fix it, and run the same command again`,

@@ -225,7 +225,7 @@ describe.skipIf(labProblem() !== undefined)("advice over SSH", { timeout: STEP_M
       );
 
     await trust("old", "new");
-    await roll(steps[0]!);
+    await roll(steps[0]);
     await underLoad(lab, async () => {
       for (const name of THREE) await sendPairs(name, "new");
     });
