@@ -185,7 +185,19 @@ export class LocalMachines implements Machines {
     return renderEnvFile(withAbsoluteTls(this.cluster), member, { release, dataDir, existingCluster });
   }
 
-  async start(
+  async start(step: Step, options: StartOptions): Promise<void> {
+    try {
+      await this.startProcess(step, options);
+    } catch (error) {
+      const isStopped = readRecord(memberFolder(this.stateDir, step.member)).kind !== "running";
+      if (error instanceof ExternalError && step.kind === "restart" && isStopped) {
+        error.message += `\n${step.member} stays stopped`;
+      }
+      throw error;
+    }
+  }
+
+  private async startProcess(
     { member: name, kind }: Step,
     { existingCluster, withAllOthers: skipCorruptCheck = false, timeoutMs }: StartOptions,
   ): Promise<void> {

@@ -68,6 +68,8 @@ describe("a local cluster", { timeout: SLOW_MS }, () => {
     expect(code).toBe(4);
     expect(stderr).toContain("open /missing.pub: no such file or directory\n");
     expect(Object.keys(project.pids())).toHaveLength(2);
+    const stopped = ["etcd-0", "etcd-1", "etcd-2"].find((name) => !(name in project.pids()));
+    expect(stderr).toContain(`${stopped} stays stopped\n`);
     expect((await project.etcdctl(["put", "/during", "yes"])).output).toContain("OK");
     await project.define();
     await up();

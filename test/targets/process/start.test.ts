@@ -157,7 +157,9 @@ const SILENT = {
 test("startMember: fails after a timeout, and stops etcd", async () => {
   const options = await members.optionsFor("a", { timeoutMs: 2_000, settings: SILENT });
   const error = await failureOf(members.start(options));
-  expect(error.message).toContain("etcd does not respond on http://127.0.0.1:20003 after 2 s");
+  expect(error.message).toContain(
+    "etcd does not respond on http://127.0.0.1:20003 after 2 s, so it was stopped",
+  );
   expectRemoved(options);
   await expect(versionAt(options.clientUrl)).rejects.toThrow();
 });

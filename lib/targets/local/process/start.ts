@@ -205,7 +205,7 @@ async function waitUntilServing(
 
   const reasons = lastErrors(folder.logFile, record.logOffset).map((line) => `\n    ${line}`);
   throw new ExternalError(
-    `member "${folder.memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s${reasons.join("")}`,
+    `member "${folder.memberName}": etcd does not respond on ${record.peerUrl} after ${timeoutMs / 1000} s, so it was stopped${reasons.join("")}`,
     { remedy: `see ${quotedCommand(`logs ${folder.memberName}`)}\n${WAIT_LONGER}` },
   );
 }
