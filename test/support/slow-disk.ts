@@ -23,7 +23,8 @@ export async function slowDisk(
   const words = [...command, "-f", "-qq", "-o", "/dev/null", ...paths, ...delay, "-p", String(pid)];
   const strace = startCaptured(words, { cwd: "/", env }, HANG_MS);
   const end = async (): Promise<void> => {
-    endGroup(strace.child, "SIGTERM");
+    // After SIGTERM, strace would wait forever to detach from an etcd that was killed.
+    endGroup(strace.child, "SIGKILL");
     await strace.result;
   };
   onTestFinished(end);

@@ -14,6 +14,7 @@ import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { findOnPath } from "../../common/run-program";
 import type { TunnelFailure } from "../../verification/options";
+import { reportLongWait } from "./long-wait";
 
 /**
  * `ssh -o` options for the shared (ControlMaster) connection to a machine, such as its 20 s keepalive timeout. They
@@ -83,12 +84,14 @@ export class SshConnection {
    * {@link failure} set. On a terminal, logins that need a password or a host key confirmation are retried one at a
    * time.
    *
+   * @param onLine prints that a login is still waiting for its machine
    * @throws {ExternalError} if `ssh` is not in PATH
    */
   static async to(
     machines: readonly SshMachine[],
     login: SshLogin,
     signal: AbortSignal,
+    onLine?: (line: string) => void,
   ): Promise<SshConnection[]> {
     if (findOnPath("ssh").length === 0) {
       throw new ExternalError("ssh not found in PATH", { remedy: "install the OpenSSH client" });
@@ -102,7 +105,7 @@ export class SshConnection {
       .filter(({ address }) => !all.has(address))
       .map((machine) => new SshConnection(machine, login));
     for (const connection of connections) all.set(connection.machine.address, connection);
-    await Promise.all(connections.map((connection) => connection.open(false, signal)));
+    await Promise.all(connections.map((connection) => connection.open(false, signal, onLine)));
 
     for (const connection of connections) {
       const canAsk = /Permission denied|Host key verification failed/.test(connection.errors);
@@ -113,7 +116,7 @@ export class SshConnection {
     return machines.map(({ address }) => all.get(address)!);
   }
 
-  private async open(mayAsk: boolean, signal: AbortSignal): Promise<void> {
+  private async open(mayAsk: boolean, signal: AbortSignal, onLine?: (line: string) => void): Promise<void> {
     const options = asOptions([...MASTER_OPTIONS, ...this.prepareLogin(mayAsk)]);
     const destination = this.destination.toSpliced(-1, 0, "--");
     const args = ["-T", "-S", this.socket, ...options, ...destination, MASTER_COMMAND];
@@ -124,6 +127,7 @@ export class SshConnection {
     master.stderr
       .setEncoding("utf8")
       .on("data", (text: string) => (this.errors = (this.errors + text).slice(-8000)));
+    reportLongWait(master, { label: this.machine.name, idleMarker: USER_TAG, onLine });
 
     const user = await untilPrinted(master, new RegExp(`${USER_TAG} (\\d+)\n`), signal);
     this.failure = user === undefined ? this.explain() : undefined;

@@ -11,7 +11,7 @@ export const deployed: DeployedTarget = {
       printNotice("no client port is reachable from here; connecting through SSH");
     }
 
-    const connections = await SshConnection.to(members, ssh, signal);
+    const connections = await SshConnection.to(members, ssh, signal, printNotice);
     await Promise.all(connections.map((connection, index) => connection.openTunnel(addresses[index]!)));
     const byEndpoint = new Map(members.map(({ endpoint }, index) => [endpoint, connections[index]]));
     return {

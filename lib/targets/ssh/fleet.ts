@@ -246,11 +246,11 @@ export class Fleet {
   }
 
   private async connect(machines: readonly SshMachine[]): Promise<Host[]> {
-    const { signal, withoutLock = false } = this.options;
-    const hosts = (await SshConnection.to(machines, this.cluster.ssh, signal)).map((connection) => {
+    const { signal, onLine, withoutLock = false } = this.options;
+    const hosts = (await SshConnection.to(machines, this.cluster.ssh, signal, onLine)).map((connection) => {
       const { name, address } = connection.machine;
       const label = this.hosts.some((host) => host.label === name) ? `${name} (${address})` : name;
-      return new Host(label, connection, this.cluster.dataDir, signal);
+      return new Host(label, connection, this.cluster.dataDir, signal, onLine);
     });
     await Promise.all(hosts.map((host) => host.becomeRoot(() => sudoPassword(signal))));
 

@@ -12,6 +12,7 @@ import { dataPaths } from "../../rendering/machine-layout";
 import { renderTemplate } from "../../rendering/template";
 import type { TunnelFailure } from "../../verification/options";
 import { CONNECTION_LOST, untilPrinted, type SshConnection } from "./connection";
+import { reportLongWait } from "./long-wait";
 
 /** Name of a shell function that manages a machine over SSH; see `templates/scripts/ssh-machine.bash.hbs`. */
 type MachineFunction =
@@ -84,6 +85,8 @@ const ROOT_MARKER = `@root-${randomUUID()}`;
  * standard input, because other users of the machine could read it in a command line.
  */
 const TAG = randomUUID();
+/** Output of a remote script that has done its work, and now waits for this process or for etcd's leader. */
+const READY = `${TAG} ready`;
 const WRONG_PASSWORD = /, try again\.?$/m;
 
 /** A lock or a listening port that this process holds on a remote machine until it calls `release`. */
@@ -118,12 +121,14 @@ export class Host {
    * Creates a runner for root commands on the machine at the other end of `connection`.
    *
    * @param label name for messages: the member's name, plus the address if two machines have that name
+   * @param onLine prints that a call is still waiting for the machine
    */
   constructor(
     readonly label: string,
     readonly connection: SshConnection,
     private readonly dataDir: string,
     private readonly signal: AbortSignal,
+    private readonly onLine?: (line: string) => void,
   ) {}
 
   get machine(): SshMachine {
@@ -228,15 +233,16 @@ export class Host {
   async hold(call: Call): Promise<Held> {
     const child = this.start([call]);
     const stderr = text(child.stderr);
+    const heartbeat = setInterval(() => child.stdin.write("\n"), HEARTBEAT_MS).unref();
+    const ended = stderr.then(() => clearInterval(heartbeat));
+
     // The shell function must end by calling `hold`, which reports `ready` and then reads the heartbeats.
-    if ((await untilPrinted(child, new RegExp(`${TAG} ready`), this.signal)) === undefined) {
+    if ((await untilPrinted(child, new RegExp(READY), this.signal)) === undefined) {
       throw child.exitCode === LOCKED
         ? new HostLockedError(this.label, lastLine(await stderr))
         : this.error(child.exitCode, await stderr);
     }
 
-    const heartbeat = setInterval(() => child.stdin.write("\n"), HEARTBEAT_MS).unref();
-    const ended = stderr.then(() => clearInterval(heartbeat));
     return {
       isHeld: () => child.exitCode === null && child.signalCode === null,
       release: () => {
@@ -271,14 +277,20 @@ export class Host {
   /** Starts bash as root on the machine, with sudo if needed. */
   private shell(): Child {
     const { connection, password } = this;
-    if (connection.isRoot) return connection.spawn("bash -s");
+    if (connection.isRoot) return this.spawn("bash -s");
     // `-k` ignores cached credentials. Otherwise, sudo could leave a password on standard input for bash to run.
-    if (password === undefined) return connection.spawn("env LC_ALL=C sudo -k -n bash -s");
+    if (password === undefined) return this.spawn("env LC_ALL=C sudo -k -n bash -s");
     // sudo-rs cannot read the password if the `env` of uutils starts it.
-    const child = connection.spawn(
+    const child = this.spawn(
       `sh -c 'LC_ALL=C sudo -k -S -p "" bash -c "echo ${ROOT_MARKER} >&2; exec bash -s"'`,
     );
     child.stdin.write(`${password}\n`);
+    return child;
+  }
+
+  private spawn(command: string): Child {
+    const child = this.connection.spawn(command);
+    reportLongWait(child, { label: this.label, idleMarker: READY, onLine: this.onLine });
     return child;
   }
 

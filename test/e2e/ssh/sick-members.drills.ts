@@ -1,5 +1,6 @@
 /** Changes over SSH while a disk hangs, or two followers cannot reach each other. */
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { endGroup, type RunningCli } from "../../support/captured-program";
 import { ENDPOINT_STATUS, parseEndpointStatus } from "../../support/endpoint-status";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
@@ -18,11 +19,25 @@ import { hangDisk } from "../../support/slow-disk";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { SLOW_MS, STEP_MS, WAIT } from "../../support/timeouts";
 
+const STILL_WAITING = /etcd03: still waiting; if its disk hangs, see docs\/recovery.md#a-hung-disk/;
+
 let lab: SshLab;
 
 const processes = (): Promise<string[]> =>
   Promise.all(THREE.map((name) => unitProperty(lab, name, "MainPID")));
 const hang = async (name: string) => hangDisk(await lab.machine(name).pidOf("etcd.service"));
+
+/** Cuts the power of a machine whose disk hangs. The disk never completes another write. */
+async function turnOff(name: string, endHang: () => Promise<void>): Promise<void> {
+  await lab.machine(name).freeze();
+  // etcd cannot exit while strace holds it.
+  await Promise.all([lab.machine(name).cutPower(), endHang()]);
+}
+
+async function pressCtrlC(running: RunningCli): Promise<void> {
+  endGroup(running.child, "SIGINT");
+  console.log((await running.result).output);
+}
 
 async function leader(): Promise<string | undefined> {
   const { endpoint } =
@@ -89,20 +104,59 @@ describe("three machines", { timeout: STEP_MS, skip: labProblem() !== undefined 
     expect(await stopsNone("up", "--yes", "--timeout", "8s")).toContain(stuck);
   });
 
-  test("up: removes a replaced leader whose disk hangs, and adds it again when the disk has recovered", async () => {
+  test("up: names a replaced leader whose disk stays hung, and removes it when its machine is off", async () => {
+    const healthy = ["etcd01", "etcd02"];
     await makeLeader("etcd03");
     const endHang = await hang("etcd03");
     await stopsNone("roll", "etcd02", "--yes", "--timeout", "8s");
+    await lab.define({ members: healthy });
 
-    await lab.define({ members: ["etcd01", "etcd02"] });
-    const removal = lab.start([...CLI, ...UP]);
-    await printed(removal, /etcd03: removed from the member list/);
-    await endHang();
-    const { code, output } = await removal.result;
-    expect(code, output).toBe(0);
+    const removeMember = async (): Promise<void> => {
+      const inStep = lab.start([...CLI, ...UP]);
+      await printed(inStep, /etcd03: removed from the member list/);
+      await printed(inStep, STILL_WAITING);
+      await pressCtrlC(inStep);
 
-    await lab.define({ members: THREE });
+      const holder = (): Promise<string> => lab.on("etcd03", "cat /run/cdktf-etcd.lock");
+      const firstHolder = await holder();
+      const interrupted = lab.start([...CLI, ...UP]);
+      await expect.poll(holder, WAIT).not.toBe(firstHolder);
+      await pressCtrlC(interrupted);
+
+      const atLock = lab.start([...CLI, ...UP]);
+      await printed(atLock, STILL_WAITING);
+      await turnOff("etcd03", endHang);
+      const { code, output } = await atLock.result;
+      console.log(output);
+      expect(output).not.toMatch(/etcd0[12]: still waiting/);
+      expect(output).toMatch(/etcd03: the SSH connection was lost\n *run the same command again/);
+      expect(code).toBe(4);
+
+      expect(await up(lab)).toContain("is healthy");
+    };
+    await underLoad(lab, removeMember, healthy);
+    await expectVoters(lab, healthy);
+  });
+
+  test("up: removes two of five members whose disks stay hung, when their machines are off", async () => {
+    const healthy = ["etcd01", "etcd02", "etcd04"];
+    await lab.add("etcd04", "etcd05", "etcd06");
+    await lab.define({ members: [...healthy, "etcd05", "etcd06"] });
     await up(lab);
-    await expectVoters(lab, THREE);
+    await makeLeader("etcd01");
+    const endHangs = [await hang("etcd05"), await hang("etcd06")] as const;
+
+    const refusal = await lab.run("roll", "etcd05", "--yes", "--timeout", "8s");
+    expect(refusal.output).toContain("see docs/recovery.md#a-hung-disk");
+    expect(refusal.code).toBe(4);
+
+    const removeMembers = async (): Promise<void> => {
+      await turnOff("etcd05", endHangs[0]);
+      await turnOff("etcd06", endHangs[1]);
+      await lab.define({ members: healthy });
+      expect(await up(lab)).toContain("is healthy");
+    };
+    await underLoad(lab, removeMembers, healthy);
+    await expectVoters(lab, healthy);
   });
 });
