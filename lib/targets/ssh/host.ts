@@ -37,6 +37,7 @@ type MachineFunction =
   | "reach"
   | "repair_data"
   | "repair_file"
+  | "require_room_to_restart"
   | "send"
   | "send_log"
   | "set_data_aside"

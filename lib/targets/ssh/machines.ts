@@ -250,24 +250,49 @@ export class SshMachines implements Machines {
     onLine(kind === "restart" ? `${name}: restarting` : `${name}: starting`);
     const install = this.installations.get(host)?.install(installed, existingCluster) ?? [];
     const skipCheck: Call[] = withAllOthers || isProvenSound ? [["skip_corrupt_check"]] : [];
+    const checkRoom: Call[] = kind === "restart" ? [["require_room_to_restart"]] : [];
     // This is one call, so that a lost connection does not leave the member stopped.
-    let result = await host.change(["stop_etcd"], ...install, ...skipCheck, start);
+    let result = await this.changeMember(host, ...checkRoom, ["stop_etcd"], ...install, ...skipCheck, start);
 
     const attempts = kind === "add" ? JOIN_ATTEMPTS : 1;
     for (let attempt = 1; attempt < attempts && result["status"] === "1"; attempt += 1) {
       await pause(JOIN_RETRY_MS, signal);
-      result = await host.change(["stop_etcd"], start);
+      result = await this.changeMember(host, ["stop_etcd"], start);
     }
 
     if (result["status"] !== "0") throw this.startError(host, result, timeoutMs);
     onLine(`${name}: started`);
   }
 
+  /** Runs calls that stop a member. If they fail, and etcd is not running afterwards, the error says so. */
+  private async changeMember(host: Host, ...calls: readonly Call[]): Promise<Facts> {
+    try {
+      return await host.change(...calls);
+    } catch (error) {
+      if (error instanceof ExternalError && (await this.isKnownToBeStopped(host))) {
+        error.message += `\n${host.label} stays stopped`;
+      }
+      throw error;
+    }
+  }
+
+  private async isKnownToBeStopped(host: Host): Promise<boolean> {
+    try {
+      await this.fleet.inspect([host]);
+      return !this.fleet.installedOn(host).isRunning;
+    } catch {
+      // After a lost connection, the machine completes the calls by itself.
+      return false;
+    }
+  }
+
   private startError(host: Host, { status, log = "" }: Facts, timeoutMs: number): ExternalError {
     const { dataRelease } = this.fleet.installedOn(host);
     const errors = errorsIn(log);
     const what =
-      status === TIMED_OUT ? `etcd has no leader after ${timeoutMs / 1000} s` : "etcd did not start";
+      status === TIMED_OUT
+        ? `etcd has no leader after ${timeoutMs / 1000} s`
+        : "etcd did not start, so the member is stopped";
     const message = `${host.label}: ${what}${errors.map((line) => `\n    ${line}`).join("")}`;
 
     const logs = this.fleet.wanted.includes(host)
@@ -293,7 +318,8 @@ export class SshMachines implements Machines {
   async setDataAside(memberName: string): Promise<void> {
     const host = this.fleet.own.find(({ label }) => label === memberName);
     if (host === undefined) return;
-    const { moved } = (await this.fleet.tolerateOnFormerHost(host, host.change(["set_data_aside"]))) ?? {};
+    const change = this.changeMember(host, ["set_data_aside"]);
+    const { moved } = (await this.fleet.tolerateOnFormerHost(host, change)) ?? {};
     if (moved !== undefined) this.io.onLine(`${memberName}: stopped, and moved its data to ${moved}`);
   }
 
