@@ -259,12 +259,12 @@ function* capacityProblems(
   const { quota, bytes } = neededDiskSpace(etcd);
   const hasNewQuota = isNew || variables.get("ETCD_QUOTA_BACKEND_BYTES") !== String(quota);
   const forQuotaMiB = Math.ceil((bytes - databaseBytes) / MIB);
-  const cleanUp = isNew ? "" : `; you can ${DELETE_OLD_DATA}`;
 
   for (const [path = "", blocks, blockBytes, options = ""] of lines(mounts).map((line) => line.split(" "))) {
     const freeMiB = Math.floor((Number(blocks) * Number(blockBytes)) / MIB);
     const neededMiB = { [dataDir]: MIN_FREE_MIB.data, [MACHINE.binFolder]: MIN_FREE_MIB.programs }[path] ?? 1;
     const message = `only ${freeMiB} MiB of disk space for ${path}`;
+    const cleanUp = isNew || path !== dataDir ? "" : `; you can ${DELETE_OLD_DATA}`;
     if (options.split(",").includes("ro")) {
       yield {
         message: `${path} is on a read-only disk`,
