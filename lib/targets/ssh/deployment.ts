@@ -109,9 +109,11 @@ export class SshDeployment implements Deployment {
       .map(({ member }) => member)
       .filter((name) => !steps.some(({ member }) => member === name));
     const updates = this.describeUpdates(steps, waiting, planned);
-    const repairs = machines.repairable.map(
-      ({ label }) => `${label}: repair the owners and modes of its files`,
+    // Stopped members are repaired when they start.
+    const repairable = fleet.running.filter(
+      (host) => fleet.wanted.includes(host) && fleet.installedOn(host).repairs.length > 0,
     );
+    const repairs = repairable.map(({ label }) => `${label}: repair the owners and modes of its files`);
     const cleanUps = fleet.former.map((host) => describeCleanUp(fleet, host));
 
     const receivers = machines.unstaged.map(([{ label }]) => label);
@@ -119,7 +121,8 @@ export class SshDeployment implements Deployment {
       receivers.length === 0 ? [] : [`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`];
 
     const run = async (): Promise<void> => {
-      await machines.repairFiles();
+      // This cannot wait for a quorum, because members that cannot read their keys do not respond.
+      for (const host of repairable) await this.repairFiles(host);
       await machines.renewCertificates();
       await machines.stageEtcd();
       await machines.save(clusterState.listed);
@@ -132,6 +135,12 @@ export class SshDeployment implements Deployment {
       describe: describeStep,
       outputs: () => outputsOf(fleet.cluster),
     };
+  }
+
+  private async repairFiles(host: Host): Promise<void> {
+    await host.change(...this.fleet.installedOn(host).repairs);
+    this.io.onLine(`${host.label}: repaired the owners and modes of its files`);
+    await this.fleet.inspect([host]);
   }
 
   /**

@@ -323,23 +323,6 @@ export class SshMachines implements Machines {
     if (moved !== undefined) this.io.onLine(`${memberName}: stopped, and moved its data to ${moved}`);
   }
 
-  /** The running members whose files have wrong owners or modes. Stopped members are repaired when they start. */
-  get repairable(): Host[] {
-    const { fleet } = this;
-    return fleet.running.filter(
-      (host) => this.installations.has(host) && fleet.installedOn(host).repairs.length > 0,
-    );
-  }
-
-  /** Repairs the files of running members. This needs no quorum: without their keys, members do not respond. */
-  async repairFiles(): Promise<void> {
-    for (const host of this.repairable) {
-      await host.change(...this.fleet.installedOn(host).repairs);
-      this.io.onLine(`${host.label}: repaired the owners and modes of its files`);
-      await this.fleet.inspect([host]);
-    }
-  }
-
   /** Installs new certificates on running members. This needs no quorum, so it works even if the old ones expired. */
   async renewCertificates(): Promise<void> {
     for (const [host, pairs] of this.renewals) {

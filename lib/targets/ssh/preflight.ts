@@ -258,24 +258,24 @@ function* capacityProblems(
 ): Iterable<Problem> {
   const { quota, bytes } = neededDiskSpace(etcd);
   const hasNewQuota = isNew || variables.get("ETCD_QUOTA_BACKEND_BYTES") !== String(quota);
+  const cleanUp = (path: string): string => (isNew || path !== dataDir ? "" : `; you can ${DELETE_OLD_DATA}`);
   const forQuotaMiB = Math.ceil((bytes - databaseBytes) / MIB);
 
   for (const [path = "", blocks, blockBytes, options = ""] of lines(mounts).map((line) => line.split(" "))) {
     const freeMiB = Math.floor((Number(blocks) * Number(blockBytes)) / MIB);
     const neededMiB = { [dataDir]: MIN_FREE_MIB.data, [MACHINE.binFolder]: MIN_FREE_MIB.programs }[path] ?? 1;
     const message = `only ${freeMiB} MiB of disk space for ${path}`;
-    const cleanUp = isNew || path !== dataDir ? "" : `; you can ${DELETE_OLD_DATA}`;
     if (options.split(",").includes("ro")) {
       yield {
         message: `${path} is on a read-only disk`,
         remedy: "check `dmesg` for disk errors, and mount it read-write",
       };
     } else if (freeMiB < neededMiB) {
-      yield { message, remedy: `make room for ${neededMiB} MiB${cleanUp}`, isWarning: !isNew };
+      yield { message, remedy: `make room for ${neededMiB} MiB${cleanUp(path)}`, isWarning: !isNew };
     } else if (hasNewQuota && path === dataDir && freeMiB < forQuotaMiB) {
       yield {
         message,
-        remedy: `make room for ${forQuotaMiB} MiB, or lower etcd.settings.quotaBackendBytes${cleanUp}`,
+        remedy: `make room for ${forQuotaMiB} MiB, or lower etcd.settings.quotaBackendBytes${cleanUp(path)}`,
         isWarning: true,
       };
     }
