@@ -302,7 +302,8 @@ async function untilOthersHealthy(name: string, context: StepContext): Promise<v
 
   const leader = state.listed.find(({ id }) => id === status?.leaderId);
   if (leader?.name !== name) return;
-  // If the move fails, the others elect a leader when this one stops.
   const moveLeader = (to: ListedMember): Promise<void> => machines.etcd.moveLeader([leader, next], to);
-  await handOver({ leader, next, moveLeader, untilHealthy, onLine });
+  const failure = await handOver({ leader, next, moveLeader, untilHealthy, onLine });
+  // The move may have failed because `next` hangs. If the others are healthy, they elect a leader when this one stops.
+  if (failure !== undefined) await untilHealthy({ timeoutMs, problem });
 }
