@@ -17,7 +17,7 @@ import { failureTolerance } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
-import { waitsForBlocked } from "./blocked";
+import { hasUnknownLog, waitsForBlocked } from "./blocked";
 import { votersOf, type ClusterState } from "./cluster-state";
 import { planSteps, describeStep, isCorrupt, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { inspectData, presentVoters } from "./data-guard";
@@ -128,8 +128,10 @@ class Rollout {
   dueSteps(steps: readonly Step[], state: ClusterState): readonly Step[] {
     // A former member exits again if an interrupted run has already removed it. Then the others do not need it.
     // If it is back in the definition, only the saved list shows this, where it is a learner.
+    // A member that has a removed member's log exits too.
     const mayBeRemoved = (name: string): boolean =>
       !isWanted(name, state) ||
+      hasUnknownLog(name, state) ||
       (!state.hasQuorum && state.listed.some((entry) => entry.name === name && entry.isLearner));
     return nextSteps(steps, state).filter(
       (step) => step.kind !== "start" || !mayBeRemoved(step.member) || !this.done.has(describeStep(step)),

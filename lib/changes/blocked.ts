@@ -12,7 +12,7 @@ export interface BlockedMember extends Diagnostic {
 
 export function blockedMembers(state: ClusterState): BlockedMember[] {
   return state.actual.flatMap((machine) => {
-    const problem = machine.blocker ?? foreignLog(machine, state);
+    const problem = machine.blocker ?? unknownLog(machine, state);
     return problem !== undefined && isWanted(machine.name, state) ? { name: machine.name, ...problem } : [];
   });
 }
@@ -20,14 +20,22 @@ export function blockedMembers(state: ClusterState): BlockedMember[] {
 export const isBlocked = (name: string, state: ClusterState): boolean =>
   findByName(blockedMembers(state), name) !== undefined;
 
+/** Whether a member is in the last known member list, but its log has no listed member's ID. */
+export function hasUnknownLog(name: string, { actual, listed }: ClusterState): boolean {
+  const logMemberId = findByName(actual, name)?.logMemberId;
+  const entry = findByName(listed, name);
+  // A placeholder has its name as the ID.
+  if (logMemberId === undefined || entry === undefined || entry.id === name) return false;
+  return listed.every(({ id }) => id !== logMemberId);
+}
+
 /**
- * Reports a listed member whose log has no listed member's ID. Such a log may have the newest writes: the quorum can
- * consist of disks that missed a restore.
+ * Describes a member with an unknown log, if a quorum confirms the member list. Such a log may have the newest writes,
+ * because the quorum can consist of disks that missed a restore.
  */
-function foreignLog(machine: ActualMember, { hasQuorum, listed }: ClusterState): Diagnostic | undefined {
+function unknownLog(machine: ActualMember, state: ClusterState): Diagnostic | undefined {
   const { name, logMemberId, setAsideCommand } = machine;
-  if (!hasQuorum || logMemberId === undefined || findByName(listed, name) === undefined) return undefined;
-  if (listed.some(({ id }) => id === logMemberId)) return undefined;
+  if (!state.hasQuorum || !hasUnknownLog(name, state)) return undefined;
 
   return {
     message: `${name} has the data of member ${logMemberId}, which is not in the member list; it may have the newest writes`,
@@ -48,7 +56,9 @@ export function waitsForBlocked({ kind, member }: Step, state: ClusterState): bo
   const needsAllMembers = state.mustRestartTogether === true || otherMinorRelease(state) !== undefined;
   // The order of the steps is only safe if no repair is left out.
   const skipsRepair = planSteps(state).some((step) => names.includes(step.member) && step.kind !== "restart");
-  return needsAllMembers || skipsRepair || names.some((name) => isUnavailable(name, state));
+  // A member that serves after its disk was swapped is about to exit.
+  const lacksVote = names.some((name) => isUnavailable(name, state) || hasUnknownLog(name, state));
+  return needsAllMembers || skipsRepair || lacksVote;
 }
 
 /**

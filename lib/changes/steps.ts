@@ -9,7 +9,7 @@ import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
 import { noMajorityRemedy } from "../verification/checks/same-data";
 import { isCostlyToHash } from "../verification/probes/hashes";
-import { isBlocked } from "./blocked";
+import { hasUnknownLog, isBlocked } from "./blocked";
 import { findByName, isUnavailable, isUnreachable, votersOf, type ClusterState } from "./cluster-state";
 import { isCorrupt, isWanted, type Step } from "./compare";
 import { notComparedError } from "./data-guard";
@@ -107,8 +107,9 @@ async function start(step: Step, context: StepContext): Promise<void> {
     // A member that leaves is only started in case the others need it. A removed one joins again if they do not.
     const isNeeded = isWanted(step.member, state);
     if (isNeeded && !(error instanceof RemovedMemberError)) {
-      // Only the quorum of the others shows whether the log is this member's. The run names it at the end.
-      if (isBlocked(step.member, await machines.observe())) return;
+      // An unknown log only counts once the others have a quorum. The run then names the member at its end.
+      const isConfirmed = (now: ClusterState): boolean => isBlocked(step.member, now);
+      if (hasUnknownLog(step.member, state) && (await untilObserved(machines, context, isConfirmed))) return;
       throw error;
     }
     onLine(error.message);
@@ -136,7 +137,7 @@ export async function setDamagedDataAside(
   const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
   if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) throw error;
 
-  if (isBlocked(name, await machines.observe())) return;
+  if (hasUnknownLog(name, await machines.observe())) return;
 
   // An intact member fails etcd's initial corruption check too if one of its peers is corrupt.
   if (!areKnownToAgree(others, context.state)) await requireSameData(name, machines);

@@ -1,6 +1,6 @@
 /** The reasons for which `up` may fail after the faults have ended, and what their advice tells the user to do. */
 import type { CdktfEtcdError } from "../../lib/common/errors";
-import { majorityOf, minorOf, RELEASES, type Host } from "./model/cluster";
+import { majorityOf, minorOf, RELEASES, Violation, type Host } from "./model/cluster";
 import { QUOTA, withSetting } from "./model/edits";
 import { BAD_SETTING, type Project } from "./model/machines";
 
@@ -21,7 +21,9 @@ const wantedMinor = ({ definition }: Project): number => minorOf(definition.sett
 
 /** The releases that have last opened the data of the members. */
 function dataMinors({ network }: Project): number[] {
-  const hosts = [...network.hosts.values()].filter(({ disk, process }) => (disk ?? process) !== undefined);
+  const hosts = [...network.hosts.values()].filter(
+    ({ disk, process, isOff }) => isOff !== true && (disk ?? process) !== undefined,
+  );
   return hosts.map(({ folder }) => minorOf(folder!.dataRelease!));
 }
 
@@ -48,9 +50,10 @@ const removeSetting =
 function lacksMajority({ network }: Project, isUsable: (host: Host) => boolean): boolean {
   const clusters = network.current === undefined ? [...network.clusters.values()] : [network.current];
   return clusters.some(({ voters }) => {
-    const usable = voters.filter(
-      ({ id, host }) => network.host(host).disk?.id === id && isUsable(network.host(host)),
-    );
+    const usable = voters.filter(({ id, host: name }) => {
+      const host = network.host(name);
+      return host.isOff !== true && host.disk?.id === id && isUsable(host);
+    });
     return usable.length < majorityOf(voters.length);
   });
 }
@@ -58,8 +61,60 @@ function lacksMajority({ network }: Project, isUsable: (host: Host) => boolean):
 const frozenHosts = ({ network }: Project): Host[] =>
   network.running.filter(({ process }) => process!.isFrozen);
 
-function thawAll({ project }: User): void {
-  for (const { process } of frozenHosts(project)) process!.isFrozen = false;
+/** Names that no edit uses. */
+const SPARES = Array.from("klmnopqrst");
+
+/**
+ * Ends the freeze of these machines. For a hung disk, it follows docs/recovery.md#a-hung-disk: if the others have a
+ * quorum, the machine is turned off, and a spare takes its place. Only otherwise is the disk repaired.
+ */
+export function endFreezes(project: Project, hosts: readonly Host[]): void {
+  const { network } = project;
+  const frozen = hosts.filter(({ process }) => process?.isFrozen);
+  const hung = frozen.filter(({ process }) => process!.lastAnswer !== undefined);
+  for (const host of frozen) if (!hung.includes(host)) host.process!.isFrozen = false;
+
+  const haveOthersQuorum = network.current !== undefined && network.hasMajority(network.current);
+  for (const host of hung) {
+    if (haveOthersQuorum) replaceMachine(project, host);
+    else host.process!.isFrozen = false;
+  }
+}
+
+function replaceMachine(project: Project, host: Host): void {
+  const { definition, network } = project;
+  Object.assign(host, { isOff: true, process: undefined });
+  const spare = SPARES.find((name) => !definition.members.includes(name) && !network.hosts.has(name))!;
+  const members = definition.members.map((name) => (name === host.name ? spare : name));
+  project.definition = { ...definition, members };
+}
+
+const endAllFreezes = ({ project }: User): void => endFreezes(project, frozenHosts(project));
+
+const wantedHosts = ({ network, definition }: Project): Host[] =>
+  definition.members.map((name) => network.host(name));
+
+/** The machines of wanted and listed members on which an old disk has returned. */
+export const hostsWithOldLog = (project: Project): Host[] =>
+  wantedHosts(project).filter(
+    ({ name, disk, blocker }) =>
+      disk?.hasReturned === true &&
+      blocker !== "its disk is not mounted" &&
+      project.network.current?.entries.some(({ host }) => host === name),
+  );
+
+export const hostsWithBlocker = (project: Project): Host[] =>
+  wantedHosts(project).filter(({ blocker }) => blocker !== undefined);
+
+/** Runs the first of the printed commands, because the advice is to repair one member at a time. */
+function setOldLogAside({ project }: User, { remedy = "" }: CdktfEtcdError): void {
+  const host = project.network.host(/`set aside (.)`/.exec(remedy)![1]!);
+  if (!hostsWithOldLog(project).includes(host)) throw new Violation(`the log of ${host.name} is its own`);
+  host.process = host.disk = undefined;
+}
+
+function unblock({ project }: User, { remedy = "" }: CdktfEtcdError): void {
+  for (const [, name] of remedy.matchAll(/`unblock (.)`/g)) project.network.host(name!).blocker = undefined;
 }
 
 export const REFUSALS: Readonly<Record<string, Refusal>> = {
@@ -87,6 +142,13 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
     pattern: /only a running cluster can return/,
     isTrue: (project) =>
       !isServing(project) && dataMinors(project).some((minor) => minor > wantedMinor(project)),
+    follow: setAdvisedRelease,
+  },
+  "start with a different release": {
+    pattern: /cannot start with etcd/,
+    isTrue: (project) =>
+      hostsWithOldLog(project).length + hostsWithBlocker(project).length > 0 &&
+      dataMinors(project).some((minor) => minor !== wantedMinor(project)),
     follow: setAdvisedRelease,
   },
   "join during a downgrade": {
@@ -136,13 +198,23 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
   "frozen members": {
     pattern: /no quorum, so|not healthy.*does not respond|unhealthy cluster|its data is damaged/,
     isTrue: (project) => frozenHosts(project).length > 0 && !isServing(project),
-    follow: thawAll,
+    follow: endAllFreezes,
   },
   // It seems to be available, so its removal comes after the steps that wait for it.
   "hung disk of a member that leaves": {
     pattern: /does not complete a request|no leader|unhealthy cluster|not all members have prepared/,
     isTrue: (project) => frozenHosts(project).some(({ process }) => process!.lastAnswer !== undefined),
-    follow: thawAll,
+    follow: endAllFreezes,
+  },
+  "old log": {
+    pattern: /which is not in the member list/,
+    isTrue: (project) => hostsWithOldLog(project).length > 0,
+    follow: setOldLogAside,
+  },
+  blocker: {
+    pattern: /is blocked/,
+    isTrue: (project) => hostsWithBlocker(project).length > 0,
+    follow: unblock,
   },
   "lost data": {
     pattern: /is missing or not reachable|no quorum, so|(start|create).*is needed again/,

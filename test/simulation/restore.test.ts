@@ -7,7 +7,7 @@ import { CdktfEtcdError, UsageError } from "../../lib/common/errors";
 import { resetClock, useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
 import { editOf, firstDefinition } from "./model/edits";
-import { ALL_FAULTS, faultOf } from "./model/faults";
+import { ALL_FAULTS, faultOf, OLD_LOG_FAULTS } from "./model/faults";
 import { expectCovered, forAll } from "./model/property";
 import { Restores, runRestore } from "./model/restore";
 import { Killed, Run } from "./model/run";
@@ -16,7 +16,7 @@ import { Simulation, type Interruption } from "./simulation";
 
 useSimulatedClock();
 
-const anyFault = faultOf(ALL_FAULTS.filter((kind) => kind !== "corrupt the data"));
+const anyFault = faultOf([...ALL_FAULTS.filter((kind) => kind !== "corrupt the data"), ...OLD_LOG_FAULTS]);
 const sometimes = <T>(item: fc.Arbitrary<T>): fc.Arbitrary<readonly T[]> =>
   fc.oneof(fc.constant([]), fc.array(item, { maxLength: 2 }));
 const edits = sometimes(editOf(["setting", "grow", "shrink", "new name", "new names", "undo"]));
@@ -189,6 +189,7 @@ test("restore: keeps an undo, never mixes old and new data, and finishes after a
     "final state not saved",
     "repeat refused",
     "partly written",
+    "old log",
   ];
   expectCovered(covered, expected);
 });

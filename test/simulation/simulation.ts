@@ -7,7 +7,7 @@ import { inject, type Fault } from "./model/faults";
 import { Project, type Definition } from "./model/machines";
 import { Killed, Run } from "./model/run";
 import { up } from "./model/up";
-import { isServing, REFUSALS, type User } from "./refusals";
+import { endFreezes, hostsWithBlocker, hostsWithOldLog, isServing, REFUSALS, type User } from "./refusals";
 
 /** Without a fault, the run is killed. */
 export interface Interruption {
@@ -45,8 +45,8 @@ export class Simulation implements User {
 
   /** Members that are no longer wanted stay frozen. */
   endFaults(): void {
-    for (const { process } of this.project.definition.members.map((name) => this.network.host(name)))
-      if (process !== undefined) process.isFrozen = false;
+    const wanted = this.project.definition.members.map((name) => this.network.host(name));
+    endFreezes(this.project, wanted);
     this.trace.push("the faults end");
     this.network.settle();
   }
@@ -73,11 +73,19 @@ export class Simulation implements User {
     return error;
   }
 
-  up(interruption?: Interruption): Promise<Error | undefined> {
+  async up(interruption?: Interruption): Promise<Error | undefined> {
     const { project, allowsDowntime, covered } = this;
-    const command = async (run: Run): Promise<void> =>
+    const checkBlocked = watchBlocked(project);
+    let changes: readonly string[] = [];
+    const command = async (run: Run): Promise<void> => {
+      changes = run.changes;
       (await up(project, run, allowsDowntime)).forEach(({ kind }) => covered.add(kind));
-    return this.run(allowsDowntime ? "up --allow-downtime" : "up", command, interruption);
+    };
+
+    const error = await this.run(allowsDowntime ? "up --allow-downtime" : "up", command, interruption);
+    // A fault can change what is blocked, and whether there is a quorum.
+    if (interruption?.fault === undefined) checkBlocked(changes, error);
+    return error;
   }
 
   /** One `up` must reach the definition, or fail for a true reason. Then the user follows its advice. */
@@ -107,6 +115,9 @@ export class Simulation implements User {
       // Without a majority, `up` must not choose a version of the data. Its last check fails because of the alarm.
       if (error === undefined && hasAlarm && REFUSALS["no majority with the same data"]!.isTrue(this.project))
         return;
+      // Without a quorum, `up` cannot recognize old logs. Its last check fails, because there is no leader.
+      const hasOldLog = hostsWithOldLog(this.project).length > 0;
+      if (error === undefined && hasOldLog && REFUSALS["lost data"]!.isTrue(this.project)) return;
       if (error === undefined) {
         expectAsDefined(this.project);
         return;
@@ -123,6 +134,35 @@ export class Simulation implements User {
     }
     throw new Violation("the advice does not help");
   }
+}
+
+/** Returns a function that checks what a run of `up`, which begins now, has done about the blocked members. */
+function watchBlocked(project: Project): (changes: readonly string[], error: Error | undefined) => void {
+  const { network, definition } = project;
+  const hadQuorum = isServing(project) && network.hasConnectedMajority(network.current!);
+  const withBlocker = hostsWithBlocker(project);
+  const blocked = [...withBlocker, ...hostsWithOldLog(project)];
+
+  return (changes, error) => {
+    for (const host of blocked) {
+      const { name } = host;
+      // Only a quorum shows that a log is not the member's own.
+      const isKnown = hadQuorum || withBlocker.includes(host);
+      const forbidden = [`remove ${name}`, `set the data of ${name} aside`];
+      if (isKnown) forbidden.push(`start ${name}`, `stop ${name}`);
+      const change = changes.find((one) => forbidden.includes(one));
+      if (change !== undefined) throw new Violation(`"${change}", although ${name} is blocked`);
+      if (isKnown && error === undefined) throw new Violation(`${name} is blocked, but up succeeds`);
+    }
+
+    if (!hadQuorum || !/^. (is blocked|has the data of)/.test(error?.message ?? "")) return;
+    const stopped = definition.members.filter((name) => {
+      const host = network.host(name);
+      const isMember = network.current!.entry(host.disk?.id) !== undefined;
+      return isMember && host.process === undefined && !blocked.includes(host);
+    });
+    expect(stopped, "members that a blocked one has kept from starting").toEqual([]);
+  };
 }
 
 function isMajorityCorrupt(network: Network): boolean {

@@ -61,7 +61,9 @@ test("up: keeps the data and the quorum, and repairs every sequence of edits, fa
     "corrupt member that was stopped",
     "undone upgrade after an interrupted removal",
   ];
-  const refusals = Object.keys(REFUSALS).filter((one) => !rare.includes(one));
+  // blocked.test.ts has these.
+  const blocked = ["old log", "blocker", "start with a different release"];
+  const refusals = Object.keys(REFUSALS).filter((one) => !rare.includes(one) && !blocked.includes(one));
   const expected = [
     ...steps,
     "promote",

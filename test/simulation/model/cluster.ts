@@ -46,6 +46,8 @@ export interface Data {
   /** It differs from that of the others. */
   isCorrupt?: boolean;
   knowsOfRemoval?: boolean;
+  /** It has returned with an old disk, and its ID is not that of a present member. */
+  readonly hasReturned?: boolean;
 }
 
 export interface Process {
@@ -75,6 +77,8 @@ export interface Host {
   wasReady?: boolean;
   /** The machine cannot be reached, and keeps its files. */
   isOff?: boolean;
+  /** etcd cannot start until the user repairs this. A disk that is not mounted keeps its data. */
+  blocker?: "its disk is not mounted" | "its binary cannot run" | undefined;
 }
 
 export class Cluster {

@@ -1,7 +1,9 @@
 /** What can happen to the machines, between runs or during one. */
 import fc from "fast-check";
-import type { Host, Network } from "./cluster";
+import { Cluster, type Host, type Network } from "./cluster";
 import { answerOf } from "./requests";
+
+type Faults = Record<string, (host: Host, network: Network) => unknown>;
 
 const FAULTS = {
   crash: (host) => (host.process = undefined),
@@ -28,9 +30,37 @@ const FAULTS = {
     cluster.alarms = [id];
   },
   down: (_, network) => network.hosts.forEach((host) => (host.process = undefined)),
-} satisfies Record<string, (host: Host, network: Network) => unknown>;
+} satisfies Faults;
 
-export type FaultKind = keyof typeof FAULTS;
+/** A machine reboots with an old disk. */
+const OLD_LOGS = {
+  "return a removed member's log": (host, { current }) => {
+    if (current !== undefined) returnDisk(host, current, `former ${host.name}@${current.key}`);
+  },
+  // Its peers reject it, so etcd runs and waits.
+  "return a log from before a restore": (host) => {
+    const cluster = new Cluster("before a restore", [host.name], "", 0);
+    if (!returnDisk(host, cluster, cluster.entries[0]!.id)) return;
+    const { settings } = host.folder!;
+    host.process = { data: host.disk!, settings, startedAt: Date.now(), isFrozen: false };
+  },
+} satisfies Faults;
+
+/** These leave a running member running. */
+const BLOCKERS = {
+  "unmount the disk": (host) => (host.blocker = "its disk is not mounted"),
+  "forbid the binary": (host) => (host.blocker = "its binary cannot run"),
+} satisfies Faults;
+
+/** @returns false if the machine has never been in a cluster, and so has no old disk */
+function returnDisk(host: Host, cluster: Cluster, id: string): boolean {
+  if (host.wasReady !== true) return false;
+  host.process = undefined;
+  host.disk = { cluster, id, revision: 0, version: 0, hasReturned: true };
+  return true;
+}
+
+export type FaultKind = keyof typeof FAULTS | keyof typeof OLD_LOGS | keyof typeof BLOCKERS;
 
 export interface Fault {
   readonly fault: FaultKind;
@@ -41,13 +71,17 @@ export interface Fault {
 export const faultOf = (kinds: readonly FaultKind[]): fc.Arbitrary<Fault> =>
   fc.record({ fault: fc.constantFrom(...kinds), machine: fc.nat(5) }, { noNullPrototype: true });
 
+/** The faults that do not block a member. */
 export const ALL_FAULTS = Object.keys(FAULTS) as FaultKind[];
+export const OLD_LOG_FAULTS = Object.keys(OLD_LOGS) as FaultKind[];
+export const BLOCKER_FAULTS = Object.keys(BLOCKERS) as FaultKind[];
 
 /** @returns a line for the trace */
 export function inject({ fault, machine }: Fault, network: Network): string {
   const hosts = [...network.hosts.values()].filter(({ process, disk }) => (process ?? disk) !== undefined);
   const host = hosts[machine % hosts.length];
   if (host === undefined) return `${fault}: no member`;
-  FAULTS[fault](host, network);
+  const faults: Faults = { ...FAULTS, ...OLD_LOGS, ...BLOCKERS };
+  faults[fault]!(host, network);
   return fault === "down" ? fault : `${host.name}: ${fault}`;
 }

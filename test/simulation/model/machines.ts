@@ -120,6 +120,7 @@ export class ModelMachines implements Machines {
       if (kind !== "create" && kind !== "add" && host.disk === undefined)
         throw new ExternalError(`${name} has just lost its data`);
       if (host.process !== undefined) return;
+      if (host.blocker !== undefined) throw new ExternalError(`${name} exits: ${host.blocker}`);
       if (isProvenSound === true) this.network.startedAsSound.push(name);
       const { members, settings: defined } = this.project.definition;
       const initialCluster = existingCluster ?? members.map((one) => `${one}=${peerUrlOf(one)}`).join(",");
@@ -183,7 +184,9 @@ export class ModelMachines implements Machines {
   }
 }
 
-function actualMemberOf({ name, process, disk, folder, wasReady }: Host): ActualMember {
+function actualMemberOf(host: Host): ActualMember {
+  const { name, process, folder, wasReady, blocker } = host;
+  const disk = blocker === "its disk is not mounted" ? undefined : host.disk;
   const data = disk !== undefined ? "kept" : (process ?? folder?.dataRelease) !== undefined ? "lost" : "none";
   return {
     name,
@@ -193,6 +196,9 @@ function actualMemberOf({ name, process, disk, folder, wasReady }: Host): Actual
     settings: process?.settings ?? folder?.settings ?? {},
     dataRelease: folder?.dataRelease,
     databaseBytes: disk && DATABASE_BYTES,
+    logMemberId: disk?.id,
+    setAsideCommand: `set aside ${name}`,
+    blocker: blocker && { message: `${name} is blocked: ${blocker}`, remedy: `run \`unblock ${name}\`` },
     wasReady,
     initialCluster: folder?.initialCluster,
   };

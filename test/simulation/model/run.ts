@@ -30,7 +30,7 @@ export class Run {
   hasUnseenFault = false;
   /** Only the machines show that files are gone. */
   hasUnobservedFault = false;
-  /** Only a request through Raft shows that a disk hangs. */
+  /** Only a request through Raft, or a failed move of the leadership, shows that a disk hangs. */
   hasUnseenHang = false;
   private isKilled = false;
   private points = 0;
@@ -107,7 +107,9 @@ export class Run {
   }
 
   private checkOneCluster(): void {
-    const clusters = new Set(this.network.running.map(({ process }) => process!.data.cluster));
+    const data = this.network.running.map(({ process }) => process!.data);
+    // Without a quorum, `up` cannot recognize a disk that has returned.
+    const clusters = new Set(data.filter((one) => one.hasReturned !== true).map(({ cluster }) => cluster));
     const restored = [...clusters].find(({ token }) => token !== "");
     if (restored !== undefined && clusters.size > 1)
       throw new Violation(`members with old data run beside those of ${restored.key}`);
