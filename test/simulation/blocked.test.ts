@@ -83,7 +83,7 @@ const processesOf = ({ network }: Simulation): unknown[] => network.running.map(
 const NAMES_C = /^c (is blocked|has the data of member)/;
 const UNUSABLE: [string, Faults][] = [
   ["has a removed member's log", [["return a removed member's log", 2]]],
-  ["waits with a log from before a restore", [["return a log from before a restore", 2]]],
+  ["waits with a log from before a restore", [["boot with a log from before a restore", 2]]],
   ["runs without its disk", [["unmount the disk", 2]]],
   ["is stopped without its disk", [["unmount the disk", 2], ["crash", 2]]],
   ["is stopped, and cannot start", [["forbid the binary", 2], ["crash", 2]]],

@@ -118,6 +118,17 @@ function unblock({ project }: User, { remedy = "" }: CdktfEtcdError): void {
 }
 
 export const REFUSALS: Readonly<Record<string, Refusal>> = {
+  // These two come first, because they list the steps that wait, whose text can match other patterns.
+  "old log": {
+    pattern: /^. has the data of member/,
+    isTrue: (project) => hostsWithOldLog(project).length > 0,
+    follow: setOldLogAside,
+  },
+  blocker: {
+    pattern: /^. is blocked/,
+    isTrue: (project) => hostsWithBlocker(project).length > 0,
+    follow: unblock,
+  },
   "bad setting": {
     pattern: /invalid authToken/,
     isTrue: ({ definition }) => BAD_SETTING in definition.settings,
@@ -206,19 +217,18 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
     isTrue: (project) => frozenHosts(project).some(({ process }) => process!.lastAnswer !== undefined),
     follow: endAllFreezes,
   },
-  "old log": {
-    pattern: /which is not in the member list/,
-    isTrue: (project) => hostsWithOldLog(project).length > 0,
-    follow: setOldLogAside,
-  },
-  blocker: {
-    pattern: /is blocked/,
-    isTrue: (project) => hostsWithBlocker(project).length > 0,
-    follow: unblock,
-  },
   "lost data": {
     pattern: /is missing or not reachable|no quorum, so|(start|create).*is needed again/,
     isTrue: (project) => lacksMajority(project, () => true),
+  },
+  // The advice is to check that the disk is mounted, or etcd's own error is printed.
+  "blocker of a member that leaves": {
+    pattern: /is missing or not reachable|no quorum, so/,
+    isTrue: (project) =>
+      hostsWithBlocker(project).length === 0 &&
+      [...project.network.hosts.values()].some(({ blocker }) => blocker !== undefined) &&
+      lacksMajority(project, ({ blocker, disk }) => blocker === undefined && disk?.isDamaged !== true),
+    follow: ({ project }) => project.network.hosts.forEach((host) => (host.blocker = undefined)),
   },
   "damaged data": {
     pattern: /its data is damaged|no quorum, so/,

@@ -16,7 +16,9 @@ import { Simulation, type Interruption } from "./simulation";
 
 useSimulatedClock();
 
-const anyFault = faultOf([...ALL_FAULTS.filter((kind) => kind !== "corrupt the data"), ...OLD_LOG_FAULTS]);
+// The model has no machine that starts etcd in the middle of a restore.
+const LEFT_OUT = ["corrupt the data", "boot with a log from before a restore"];
+const anyFault = faultOf([...ALL_FAULTS, ...OLD_LOG_FAULTS].filter((kind) => !LEFT_OUT.includes(kind)));
 const sometimes = <T>(item: fc.Arbitrary<T>): fc.Arbitrary<readonly T[]> =>
   fc.oneof(fc.constant([]), fc.array(item, { maxLength: 2 }));
 const edits = sometimes(editOf(["setting", "grow", "shrink", "new name", "new names", "undo"]));

@@ -163,7 +163,8 @@ export class LocalMachines implements Machines {
       settings: { ...settingsOf(variables, release), ...(isRunning ? processSettings(state.record) : {}) },
       dataRelease: release,
       dataDir,
-      setAsideCommand: isRunning ? `kill -9 ${state.record.pid} && ${move}` : move,
+      // The process may have exited by the time the user runs this.
+      setAsideCommand: isRunning ? `kill -9 ${state.record.pid}; ${move}` : move,
       logMemberId: logMemberIdOf(folder),
       databaseBytes: statSync(databaseIn(folder.dataDir), { throwIfNoEntry: false })?.size,
       // This only matters if no saved member list shows that the cluster has formed.

@@ -32,15 +32,15 @@ const FAULTS = {
   down: (_, network) => network.hosts.forEach((host) => (host.process = undefined)),
 } satisfies Faults;
 
-/** A machine reboots with an old disk. */
+/** An old disk takes the place of a member's disk. */
 const OLD_LOGS = {
   "return a removed member's log": (host, { current }) => {
     if (current !== undefined) returnDisk(host, current, `former ${host.name}@${current.key}`);
   },
+  "return a log from before a restore": returnOldCluster,
   // Its peers reject it, so etcd runs and waits.
-  "return a log from before a restore": (host) => {
-    const cluster = new Cluster("before a restore", [host.name], "", 0);
-    if (!returnDisk(host, cluster, cluster.entries[0]!.id)) return;
+  "boot with a log from before a restore": (host) => {
+    if (!returnOldCluster(host)) return;
     const { settings } = host.folder!;
     host.process = { data: host.disk!, settings, startedAt: Date.now(), isFrozen: false };
   },
@@ -58,6 +58,11 @@ function returnDisk(host: Host, cluster: Cluster, id: string): boolean {
   host.process = undefined;
   host.disk = { cluster, id, revision: 0, version: 0, hasReturned: true };
   return true;
+}
+
+function returnOldCluster(host: Host): boolean {
+  const cluster = new Cluster("before a restore", [host.name], "", 0);
+  return returnDisk(host, cluster, cluster.entries[0]!.id);
 }
 
 export type FaultKind = keyof typeof FAULTS | keyof typeof OLD_LOGS | keyof typeof BLOCKERS;
