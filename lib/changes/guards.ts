@@ -5,7 +5,7 @@ import { formatSize } from "../cluster/units";
 import { changeByRestoreAdvice, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { blockedError, blockedMembers } from "./blocked";
+import { blockedError, blockedMembers, hasUnknownLog } from "./blocked";
 import {
   findByName,
   isRunning,
@@ -63,7 +63,9 @@ function blockedQuorum({ state }: GuardContext): ExternalError | undefined {
   const unusable = state.actual.filter(
     ({ name, data, isRunning }) => data !== "kept" || (!isRunning && findByName(blocked, name) !== undefined),
   );
-  const usable = voters.filter(({ name }) => findByName(unusable, name) === undefined);
+  const usable = voters.filter(
+    ({ name }) => findByName(unusable, name) === undefined && !hasUnknownLog(name, state),
+  );
   return usable.length < quorum(voters.length) ? blockedError(blocked) : undefined;
 }
 

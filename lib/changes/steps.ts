@@ -9,7 +9,7 @@ import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
 import { noMajorityRemedy } from "../verification/checks/same-data";
 import { isCostlyToHash } from "../verification/probes/hashes";
-import { hasUnknownLog, isBlocked } from "./blocked";
+import { hasUnknownLog, isBlocked, requireUnblocked } from "./blocked";
 import { findByName, isUnavailable, isUnreachable, votersOf, type ClusterState } from "./cluster-state";
 import { isCorrupt, isWanted, type Step } from "./compare";
 import { notComparedError } from "./data-guard";
@@ -135,7 +135,11 @@ export async function setDamagedDataAside(
 
   // If it was the leader, the others may still be electing a new one.
   const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
-  if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) throw error;
+  if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) {
+    // A blocked member may have the vote that is missing.
+    requireUnblocked(context.state);
+    throw error;
+  }
 
   if (hasUnknownLog(name, await machines.observe())) return;
 

@@ -48,7 +48,8 @@ test.each([
 
 test("memberIdInLog: finds no ID if the log ends before the metadata does", () => {
   const metadataEnd = 56;
-  for (let bytes = 0; bytes < metadataEnd; bytes += 1) expect(idIn(FIRST.slice(0, 2 * bytes))).toBeUndefined();
+  for (let bytes = 0; bytes < metadataEnd; bytes += 1)
+    expect(idIn(FIRST.slice(0, 2 * bytes))).toBeUndefined();
   expect(idIn(FIRST.slice(0, 2 * metadataEnd))).toBe(ID);
 });
 

@@ -76,17 +76,31 @@ function set({ project }: Simulation, key: string, value: string): void {
   project.definition = withSetting(project.definition, key, value);
 }
 
-const listedIn = ({ network }: Simulation): string => network.current!.entries.map(({ host }) => host).join("");
+const listedIn = ({ network }: Simulation): string =>
+  network.current!.entries.map(({ host }) => host).join("");
 
-const processesOf = ({ network }: Simulation): unknown[] => network.running.map(({ process }) => process!.startedAt);
+const processesOf = ({ network }: Simulation): unknown[] =>
+  network.running.map(({ process }) => process!.startedAt);
 
 const NAMES_C = /^c (is blocked|has the data of member)/;
 const UNUSABLE: [string, Faults][] = [
   ["has a removed member's log", [["return a removed member's log", 2]]],
   ["waits with a log from before a restore", [["boot with a log from before a restore", 2]]],
   ["runs without its disk", [["unmount the disk", 2]]],
-  ["is stopped without its disk", [["unmount the disk", 2], ["crash", 2]]],
-  ["is stopped, and cannot start", [["forbid the binary", 2], ["crash", 2]]],
+  [
+    "is stopped without its disk",
+    [
+      ["unmount the disk", 2],
+      ["crash", 2],
+    ],
+  ],
+  [
+    "is stopped, and cannot start",
+    [
+      ["forbid the binary", 2],
+      ["crash", 2],
+    ],
+  ],
 ];
 const SERVING: [string, Faults] = ["serves, but could not start again", [["forbid the binary", 2]]];
 
@@ -96,7 +110,9 @@ describe.each([...UNUSABLE, SERVING])("up, if a member %s", (_, faults) => {
 
     expect((await simulation.up())?.message).toMatch(NAMES_C);
 
-    expect(simulation.network.running.map(({ name }) => name)).toEqual(expect.arrayContaining(Array.from("abde")));
+    expect(simulation.network.running.map(({ name }) => name)).toEqual(
+      expect.arrayContaining(Array.from("abde")),
+    );
     await simulation.repair();
   });
 
@@ -152,7 +168,9 @@ test("up: restarts and adds the others while a member serves that could not star
 
   expect((await simulation.up())?.message).toBe("c is blocked: its binary cannot run");
 
-  const counts = simulation.network.running.map(({ process }) => process!.settings["etcd.settings.snapshotCount"]);
+  const counts = simulation.network.running.map(
+    ({ process }) => process!.settings["etcd.settings.snapshotCount"],
+  );
   expect(counts).toEqual(["1", "1", undefined, "1"]);
   await simulation.repair();
 });
@@ -171,7 +189,10 @@ test("up: postpones restarts while a member still serves whose disk was swapped 
 });
 
 test("up: does not start a member with a different release while another one is blocked", async () => {
-  const simulation = await deploy(5, [["return a removed member's log", 2], ["crash", 0]]);
+  const simulation = await deploy(5, [
+    ["return a removed member's log", 2],
+    ["crash", 0],
+  ]);
   set(simulation, "etcd.release", RELEASES[2]);
 
   expect((await simulation.up())?.message).toMatch(/^a cannot start with etcd/);
@@ -179,9 +200,29 @@ test("up: does not start a member with a different release while another one is 
   await simulation.repair();
 });
 
+test.each(["damage the data", "return a removed member's log"] as const)(
+  "up: names a blocked member whose vote is needed after a second fault: %s",
+  async (fault) => {
+    const simulation = await deploy(3, [
+      ["unmount the disk", 2],
+      ["crash", 2],
+      [fault, 1],
+    ]);
+
+    expect((await simulation.up())?.message).toMatch(NAMES_C);
+
+    await simulation.repair();
+    expect(isServing(simulation.project)).toBe(true);
+  },
+);
+
 describe.each(BLOCKER_FAULTS)("up, after two members of three have the fault: %s", (fault) => {
   test.each(["thaw", "down"] as const)("names both, and advises no restore, after: %s", async (second) => {
-    const simulation = await deploy(3, [[fault, 1], [fault, 2], [second, 0]]);
+    const simulation = await deploy(3, [
+      [fault, 1],
+      [fault, 2],
+      [second, 0],
+    ]);
 
     const error = await simulation.up();
 
@@ -196,7 +237,11 @@ describe.each(BLOCKER_FAULTS)("up, after two members of three have the fault: %s
 
 describe.each(OLD_LOG_FAULTS)("after the fault: %s", (fault) => {
   test("up: does not move the log if it is also damaged", async () => {
-    const simulation = await deploy(3, [[fault, 2], ["damage the data", 2], ["down", 0]]);
+    const simulation = await deploy(3, [
+      [fault, 2],
+      ["damage the data", 2],
+      ["down", 0],
+    ]);
 
     expect((await simulation.up())?.message).toMatch(NAMES_C);
 

@@ -158,8 +158,9 @@ function watchBlocked(project: Project): (changes: readonly string[], error: Err
     if (!hadQuorum || !/^. (is blocked|has the data of)/.test(error?.message ?? "")) return;
     const stopped = definition.members.filter((name) => {
       const host = network.host(name);
-      const isMember = network.current!.entry(host.disk?.id) !== undefined;
-      return isMember && host.process === undefined && !blocked.includes(host);
+      // A corrupt member needs a replacement, which waits.
+      const canStart = network.current!.entry(host.disk?.id) !== undefined && host.disk?.isCorrupt !== true;
+      return canStart && host.process === undefined && !blocked.includes(host);
     });
     expect(stopped, "members that a blocked one has kept from starting").toEqual([]);
   };

@@ -40,7 +40,12 @@ function returnDisk(): void {
 /** Returns the start of the first log file, which has the IDs of the member and the cluster. */
 function logHeaderIn(folder: string): Buffer {
   const log = join(folder, "member", "wal");
-  return readFileSync(join(log, readdirSync(log).find((name) => name.endsWith(".wal"))!)).subarray(0, 64);
+  return readFileSync(
+    join(
+      log,
+      readdirSync(log).find((name) => name.endsWith(".wal"))!,
+    ),
+  ).subarray(0, 64);
 }
 
 /** Checks that a command names the member and keeps its data, and returns the shell command that it advises. */

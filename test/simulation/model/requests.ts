@@ -208,7 +208,13 @@ export class ModelEtcdApi implements EtcdApi {
     return this.run.change(`move the leadership to ${name}`, () => {
       const { cluster } = respondersOf(network, via).find((one) => statusOf(network, one).isLeader) ?? {};
       const entry = cluster?.entry(id);
-      if (!cluster || !entry || entry.isLearner || !network.isServing(cluster) || !network.isConnected(entry)) {
+      if (
+        !cluster ||
+        !entry ||
+        entry.isLearner ||
+        !network.isServing(cluster) ||
+        !network.isConnected(entry)
+      ) {
         // The failure is a sign of the fault, so it excuses no later loss of the quorum.
         this.run.hasUnseenFault = this.run.hasUnseenHang = false;
         throw new EndpointProblem("unknown", "the leadership was not moved", { detail: "" });
