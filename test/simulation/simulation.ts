@@ -99,6 +99,9 @@ export class Simulation implements User {
       );
       const error = await this.up();
       if (this.hasCorruptMajority) return;
+      // Without a quorum, `up` cannot recognize old logs. Its last check fails, because there is no leader.
+      const hasOldLog = hostsWithOldLog(this.project).length > 0;
+      if (error === undefined && hasOldLog && REFUSALS["lost data"]!.isTrue(this.project)) return;
       // In a first deploy, or after an interrupted removal, `up` cannot count on a quorum, and only reports damaged
       // data. Once the others serve, the next run replaces it.
       const hasFormed = !wasServing && knewVoters !== true && isServing(this.project);
@@ -115,9 +118,6 @@ export class Simulation implements User {
       // Without a majority, `up` must not choose a version of the data. Its last check fails because of the alarm.
       if (error === undefined && hasAlarm && REFUSALS["no majority with the same data"]!.isTrue(this.project))
         return;
-      // Without a quorum, `up` cannot recognize old logs. Its last check fails, because there is no leader.
-      const hasOldLog = hostsWithOldLog(this.project).length > 0;
-      if (error === undefined && hasOldLog && REFUSALS["lost data"]!.isTrue(this.project)) return;
       if (error === undefined) {
         expectAsDefined(this.project);
         return;
