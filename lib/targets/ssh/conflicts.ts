@@ -1,10 +1,11 @@
 /** Finds what is in a member's way on its machine: a different cluster, another etcd, outdated data, or busy ports. */
-import { tlsFilesOf, type SshCluster } from "../../cluster/cluster";
+import type { SshCluster } from "../../cluster/cluster";
 import { quotedCommand } from "../../common/advice";
 import { sshRecordFile } from "../../project/folders";
 import { dataPaths, MACHINE } from "../../rendering/machine-layout";
 import type { Fleet } from "./fleet";
 import { lines, type Facts, type Host, type Problem } from "./host";
+import { givenCertificates } from "./installation";
 import { portsOf } from "./network";
 
 const TAKE_OVER = 'to take it over, see "Take over an existing etcd" in docs/ssh.md';
@@ -123,13 +124,6 @@ function etcdPaths(cluster: SshCluster, host: Host, { existing }: Facts): string
   const given = givenCertificates(cluster, host);
   const { oldDataPrefix } = dataPaths(cluster.dataDir);
   return lines(existing).filter((path) => !given.includes(path) && !path.startsWith(oldDataPrefix));
-}
-
-/** Returns the paths of the TLS files that the user must put on the machine. Empty if `pki/` is used, or TLS is off. */
-export function givenCertificates({ tls }: SshCluster, { machine }: Host): string[] {
-  if (tls === undefined || tls.pkiFolder !== undefined) return [];
-  const planes = [tls.client, tls.peer].map((plane) => tlsFilesOf(plane, machine.name));
-  return [...new Set(planes.flatMap(({ caFile, certFile, keyFile }) => [caFile, certFile, keyFile]))];
 }
 
 /**

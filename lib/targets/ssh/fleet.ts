@@ -14,10 +14,9 @@ import { replaceFile } from "../../common/replace-file";
 import { sshRecordFile } from "../../project/folders";
 import { MACHINE } from "../../rendering/machine-layout";
 import { lockedBy, runName } from "../lock";
-import { givenCertificates } from "./conflicts";
 import { SshConnection } from "./connection";
-import { HOLD_SECONDS, Host, HostLockedError, type Call, type Facts, type Held } from "./host";
-import { BACKUP_TIMER, installedPaths, parseInstalled, tlsSources, type Installed } from "./installation";
+import { HOLD_SECONDS, Host, HostLockedError, type Facts, type Held } from "./host";
+import { BACKUP_TIMER, inspectCalls, installedPaths, parseInstalled, type Installed } from "./installation";
 import { chooseRecord, emptyRecord, parseRecord, recordSchema, type SshRecord } from "./record";
 import { sudoPassword } from "./sudo-password";
 
@@ -168,17 +167,8 @@ export class Fleet {
   }
 
   async inspect(hosts: readonly Host[] = this.own): Promise<void> {
-    const tls = tlsSources(this.cluster, "").map(([name]) => `${MACHINE.tlsFolder}/${name}`);
-    const call: Call = ["inspect", ...installedPaths(this.cluster), ...tls];
     await Promise.all(
-      hosts.map(async (host) => {
-        const given = [...givenCertificates(this.cluster, host), ...tokenKeys(this.cluster)];
-        const keys: Call[] = [
-          ["inspect_keys", "deniedOwnKeys", ...tls],
-          ["inspect_keys", "deniedGivenKeys", ...given],
-        ];
-        this.facts.set(host, await host.run([call, ...keys]));
-      }),
+      hosts.map(async (host) => this.facts.set(host, await host.run(inspectCalls(this.cluster, host)))),
     );
   }
 
@@ -299,7 +289,3 @@ export class Fleet {
 }
 
 const RUN_NAME = runName();
-
-/** Returns the paths of the keys in `etcd.settings.authToken`, such as `jwt,pub-key=PATH,priv-key=PATH`. */
-const tokenKeys = ({ etcd }: SshCluster): string[] =>
-  etcd.settings.authToken?.match(/(?<=(pub|priv)-key=)\/[^,]+/g) ?? [];

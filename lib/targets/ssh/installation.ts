@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { ActualMember } from "../../changes/cluster-state";
 import { memberIdInLog } from "../../changes/log-header";
-import type { Member, SshCluster } from "../../cluster/cluster";
+import { tlsFilesOf, type Member, type SshCluster } from "../../cluster/cluster";
 import { parseRelease, type Architecture } from "../../cluster/etcd-release";
 import { memberTlsFiles, pkiLayout, type MemberPurpose } from "../../cluster/pki-layout";
 import { namedSettings } from "../../cluster/settings/named";
@@ -45,6 +45,16 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl" | keyof
   readonly restoreToken: string | undefined;
   /** Checksums of the installed files, as printed by `sha256sum`. */
   readonly checksums: string;
+}
+
+/** Returns the remote commands whose output `parseInstalled` reads. */
+export function inspectCalls(cluster: SshCluster, host: Host): Call[] {
+  const tls = tlsSources(cluster, "").map(([name]) => `${MACHINE.tlsFolder}/${name}`);
+  return [
+    ["inspect", ...installedPaths(cluster), ...tls],
+    ["inspect_keys", "deniedOwnKeys", ...tls],
+    ["inspect_keys", "deniedGivenKeys", ...givenCertificates(cluster, host), ...tokenKeys(cluster)],
+  ];
 }
 
 /** Parses the output of the remote shell function `inspect`: a machine's etcd release, files, services and data. */
@@ -131,9 +141,20 @@ function settingsOf(
 }
 
 /** Returns a member's TLS files in `pki/`, each as `[file name on the machine, local path]`. */
-export function tlsSources(cluster: SshCluster, memberName: string): [string, string][] {
+function tlsSources(cluster: SshCluster, memberName: string): [string, string][] {
   return cluster.tls?.pkiFolder === undefined ? [] : Object.entries(memberTlsFiles(cluster, memberName));
 }
+
+/** Returns the paths of the TLS files that the user must put on the machine. Empty if `pki/` is used, or TLS is off. */
+export function givenCertificates({ tls }: SshCluster, { machine }: Host): string[] {
+  if (tls === undefined || tls.pkiFolder !== undefined) return [];
+  const planes = [tls.client, tls.peer].map((plane) => tlsFilesOf(plane, machine.name));
+  return [...new Set(planes.flatMap(({ caFile, certFile, keyFile }) => [caFile, certFile, keyFile]))];
+}
+
+/** Returns the paths of the keys in `etcd.settings.authToken`, such as `jwt,pub-key=PATH,priv-key=PATH`. */
+const tokenKeys = ({ etcd }: SshCluster): string[] =>
+  etcd.settings.authToken?.match(/(?<=(pub|priv)-key=)\/[^,]+/g) ?? [];
 
 /**
  * Returns short hashes of the client and peer CAs in the local `pki/` folder, e.g. `1a2b3c4d 5e6f7a8b`. Undefined if

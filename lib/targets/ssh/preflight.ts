@@ -8,11 +8,11 @@ import { ExternalError } from "../../common/errors";
 import { counted, DELETE_OLD_DATA, joinAnd } from "../../common/messages";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { MACHINE } from "../../rendering/machine-layout";
-import { conflicts, givenCertificates } from "./conflicts";
+import { conflicts } from "./conflicts";
 import { dataFolderProblems } from "./data-folder";
 import type { Fleet } from "./fleet";
 import { lines, type Facts, type Host, type Problem } from "./host";
-import { installedPaths, type Installed } from "./installation";
+import { givenCertificates, installedPaths, type Installed } from "./installation";
 import { addressProblems, lookUp, portsOf, resolveOwn, routeProblems } from "./network";
 
 export interface HostProblem extends Problem {
