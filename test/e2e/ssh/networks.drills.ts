@@ -92,7 +92,7 @@ describeLab("DNS names, other ports and another data folder", (getLab) => {
     expect(output).toMatch(problemRow("etcd03", "/srv/etcd must belong to root"));
     await lab.on("etcd01", "sed -i '$d' /etc/hosts");
     await lab.on("etcd02", "mv /srv/etcd/photo /srv/");
-    await lab.on("etcd03", /`(sudo chown [^`]+)`/.exec(output)![1]!);
+    await lab.on("etcd03", /`(sudo chmod [^`]+)`/.exec(output)![1]!);
   });
 
   test("up: creates the cluster, which survives a backup and a restore", async () => {
