@@ -1,9 +1,10 @@
+import { existsSync, statSync } from "node:fs";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
-import { quote } from "../common/messages";
+import { quote, quoteForShell } from "../common/messages";
 import { printWarning } from "../common/print";
 import { DAY_MS } from "../common/time";
-import { backupName, type Backup, type BackupStore } from "./backup";
+import { backupName, parseBackupName, type Backup, type BackupStore } from "./backup";
 
 export interface BackupQuery {
   /** File name of the backup to select. @default - the latest, ignoring special backups such as `before-restore` */
@@ -92,4 +93,23 @@ export function parseTime(text: string, now = new Date()): Date {
   }
 
   return new Date(date === undefined ? ms + Math.floor((now.getTime() - ms) / DAY_MS) * DAY_MS : ms);
+}
+
+/**
+ * Returns what the values of `--from` name: local files, or one stored backup.
+ *
+ * @throws {UsageError} if they are neither
+ */
+export function sourceOf<Files extends readonly string[]>(files: Files): { files: Files } | { name: string } {
+  const from = files.find((file) => !existsSync(file) || !statSync(file).isFile());
+  if (from === undefined) return { files };
+  if (files.length > 1) {
+    throw new UsageError(`--from ${quoteForShell(from)} is not a file`, {
+      remedy: "name either files or one backup",
+    });
+  }
+  if (parseBackupName(from) !== undefined) return { name: from };
+  throw new UsageError(`--from ${quoteForShell(from)} is neither a file nor the name of a backup`, {
+    remedy: `${quotedCommand("backup")} lists the names; in a data directory, the database is member/snap/db`,
+  });
 }

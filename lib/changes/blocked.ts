@@ -75,7 +75,12 @@ export function blockedError(blocked: readonly Diagnostic[], waiting: readonly S
   return new ExternalError(`${causes}${steps && `\nthese steps have to wait:${steps}`}`, { remedy });
 }
 
-/** Throws if a member is blocked. */
+/** Throws if a target has found blocked members. For commands that change every member without a plan. */
+export function refuseBlocked(blocked: readonly BlockedMember[] = []): void {
+  if (blocked.length > 0) throw blockedError(blocked);
+}
+
+/** Throws if a member is blocked, and names the steps that wait for it. */
 export function requireUnblocked(state: ClusterState): void {
   const blocked = blockedMembers(state);
   if (blocked.length === 0) return;

@@ -1,7 +1,7 @@
 /** Rules for runs in which a member's machine cannot be reached. By default, such a run stops no healthy member. */
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { blockedError, blockedMembers, type BlockedMember } from "./blocked";
+import { blockedMembers } from "./blocked";
 import { isUnavailable, type ClusterState, type UnreachableMember } from "./cluster-state";
 import { planSteps, describeStep, type Step } from "./compare";
 import { LostDataError } from "./machines";
@@ -61,20 +61,13 @@ export function requireReachable(state: ClusterState, allowDowntime: boolean): v
 }
 
 /**
- * Throws if any member is unreachable or blocked. Used by commands that change every member, such as `restore`.
+ * Throws if any member is unreachable. Used by commands that change every member, such as `restore`.
  *
  * @param otherwise text that completes the error's advice "if a machine is gone, remove NAME from the definition, and
  * …", e.g. "run this command again"
- * @throws {ExternalError} if `unreachable` or `blocked` is not empty
+ * @throws {ExternalError} if `unreachable` is not empty
  */
-export function requireAllMembers(
-  otherwise: string,
-  {
-    unreachable,
-    blocked = [],
-  }: { unreachable: readonly UnreachableMember[]; blocked?: readonly BlockedMember[] },
-): void {
-  if (blocked.length > 0) throw blockedError(blocked);
+export function requireAllMembers(otherwise: string, unreachable: readonly UnreachableMember[]): void {
   if (unreachable.length > 0) {
     throw new ExternalError(causesOf(unreachable), {
       remedy: `${checksOf(unreachable)}\nif a machine is gone, remove ${namesOf(unreachable)} from the definition, and ${otherwise}`,

@@ -2,14 +2,22 @@
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Operator } from "../backups/authentication";
-import { backupName, parseBackupName, type Backup, type BackupStore, type Restore } from "../backups/backup";
+import { backupName, type Backup, type BackupStore, type Restore } from "../backups/backup";
 import { checksumState } from "../backups/checksum";
 import { drill } from "../backups/drill";
 import { dryRunRestore, restore as restoreMembers, type RestoreRequest } from "../backups/restore";
 import type { RestoreContext } from "../backups/review";
-import { formatCount, oldestFirst, parseTime, selectBackup, type BackupQuery } from "../backups/select";
+import {
+  formatCount,
+  oldestFirst,
+  parseTime,
+  selectBackup,
+  sourceOf,
+  type BackupQuery,
+} from "../backups/select";
 import { DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
 import { fetchSnapshot, savedMessage, sourceMembers, takeBackup, type BackupContext } from "../backups/take";
+import { refuseBlocked } from "../changes/blocked";
 import { findLeader } from "../changes/stop-all";
 import { requireAllMembers } from "../changes/unreachable";
 import { commonNameOf, type ClusterClient } from "../client";
@@ -19,7 +27,7 @@ import { labelOf, TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { withHeartbeat, type StepProgress } from "../common/heartbeat";
-import { explainSystemError, joinAnd, quoteForShell } from "../common/messages";
+import { explainSystemError, joinAnd } from "../common/messages";
 import { flushLargeFile } from "../common/replace-file";
 import { humanizeDuration } from "../common/time";
 import { clientUrls, withEndpoints, withMembers, type ConnectionOptions } from "../connection/connect";
@@ -338,7 +346,7 @@ async function withRestore<T>(
   ) => Promise<T>,
 ): Promise<T> {
   const [first, ...others] = [from].flat();
-  const source = first === undefined ? queryOf(options) : sourceOf([first, ...others]);
+  const source = first === undefined ? queryOf(options) : sourceOf([first, ...others] as const);
   const request = { ...source, startOver };
   const dryRun = mode === "read";
   const cluster = await loadCluster(options);
@@ -350,9 +358,11 @@ async function withRestore<T>(
     ).catch(() => undefined);
 
   const run = async (deployment: Deployment, onChange: OnChange, io: Io): Promise<T> => {
-    requireAllMembers("run this command again to restore the others", deployment);
+    requireAllMembers("run this command again to restore the others", deployment.unreachable);
     const store = deployment.backups();
     await deployment.preflight(dryRun);
+    // This comes second, because the preflight has more exact advice for some causes, such as a closed folder.
+    refuseBlocked(deployment.blocked);
 
     onChange("cluster");
     await ensureCertificates(cluster, { ...options, dryRun }, io);
@@ -382,18 +392,4 @@ async function withRestore<T>(
       ),
     ),
   ).catch(throwAccessError);
-}
-
-function sourceOf(files: readonly [string, ...string[]]): RestoreRequest {
-  const from = files.find((file) => !existsSync(file) || !statSync(file).isFile());
-  if (from === undefined) return { files };
-  if (files.length > 1) {
-    throw new UsageError(`--from ${quoteForShell(from)} is not a file`, {
-      remedy: "name either files or one backup",
-    });
-  }
-  if (parseBackupName(from) !== undefined) return { name: from };
-  throw new UsageError(`--from ${quoteForShell(from)} is neither a file nor the name of a backup`, {
-    remedy: `${quotedCommand("backup")} lists the names; in a data directory, the database is member/snap/db`,
-  });
 }

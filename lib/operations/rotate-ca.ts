@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { requireUnblocked } from "../changes/blocked";
+import { refuseBlocked, requireUnblocked } from "../changes/blocked";
 import { downtimeError } from "../changes/guards";
 import { requireAllMembers } from "../changes/unreachable";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
@@ -50,7 +50,7 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
   const quietIo = { ...io, onLine: (line: string) => isQuiet || io.onLine(line) };
   return withCluster(cluster, { ...options, command: "up", restart: [] }, quietIo, (context) => {
     const { deployment, onChange } = context;
-    requireAllMembers("run this command again", deployment);
+    requireAllMembers("run this command again", deployment.unreachable);
     // The guard of the deploy would refuse only after the files are written.
     if (traits.asks && options.allowDowntime !== true && failureTolerance(cluster.members.length) === 0) {
       throw downtimeError(
@@ -95,7 +95,10 @@ async function rotate(
 
   // Problems must show before the files are written. A plan needs valid certificates.
   const canPlan = !isExpired && rotation?.isWritten !== false;
-  if (!canPlan) await deployment.preflight();
+  if (!canPlan) {
+    await deployment.preflight();
+    refuseBlocked(deployment.blocked);
+  }
   // The rotation must not advance while a member has missed a step, because that member could no longer connect.
   const isPending = !canPlan || (await hasPendingMembers());
   const isUnfinished = !isExpired && rotation !== undefined && (isPending || rotation.step !== done);
