@@ -122,6 +122,13 @@ const rows: readonly Row[] = [
     remedy: trustedClient,
   },
   {
+    // etcd reads both files at each handshake, and Go's TLS server sends this alert if that fails.
+    kind: "tls",
+    pattern: /alert internal error|alert number 80\b/i,
+    message: "the member cannot load its certificate or key",
+    remedy: "Check that both files exist and match, and that etcd can read them. Its log names the file.",
+  },
+  {
     kind: "speaks-plain-text",
     pattern: /before secure TLS connection|wrong version number|EPROTO/i,
     message: "the member does not use TLS on this port",
