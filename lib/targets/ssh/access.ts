@@ -32,7 +32,8 @@ const KEY_MODE = 0o640;
 const NO_ACCOUNT = "the user or group etcd does not exist";
 
 /** Parses the output of the remote shell functions `inspect` and `inspect_keys`. */
-export function parseAccess(facts: Facts, dataFolder: string): Access {
+export function parseAccess(reported: Facts, dataFolder: string): Access {
+  const facts = withoutOtherIds(reported);
   const { runningGroup = "", group, missingAccount, missingMount = "" } = facts;
   const hasOldGroup = runningGroup !== "" && runningGroup !== group;
   const files = ownFiles(facts);
@@ -45,7 +46,7 @@ export function parseAccess(facts: Facts, dataFolder: string): Access {
   if (keys.some((key) => isWrongKey(key, facts, hasOldGroup))) repairs.push(["put_tls"]);
 
   const denied = ["deniedPrograms", "deniedOwnKeys", "deniedData"].flatMap((name) => lines(facts[name]));
-  const blocker = missingMount === "" ? accessBlocker(facts) : missingDisk(missingMount, facts, dataFolder);
+  const blocker = missingMount === "" ? accessBlocker(facts) : missingDisk(missingMount, dataFolder);
   let startProblem = denied.length > 0 ? cannotUse(denied) : undefined;
   if (missingAccount !== undefined) startProblem = NO_ACCOUNT;
 
@@ -56,6 +57,21 @@ export function parseAccess(facts: Facts, dataFolder: string): Access {
     restartReason: restartReasonOf(facts, hasOldGroup),
     blocker,
   };
+}
+
+/** Drops what the user etcd was denied if a drop-in gives etcd other IDs, with which it may well have access. */
+function withoutOtherIds(facts: Facts): Facts {
+  if (!/^((User|Group)=(?!etcd$)|SupplementaryGroups=)./m.test(facts["unit"] ?? "")) return facts;
+  return Object.fromEntries(Object.entries(facts).filter(([name]) => !/^(denied|locked)/.test(name)));
+}
+
+/** Names what the repairs change, e.g. `the owners and modes of /usr/local/bin/etcd`. */
+export function describeRepairs({ repairs }: Access): string {
+  const paths = repairs.flatMap(([name, path]) => {
+    if (name === "put_tls") return `${MACHINE.tlsFolder}/*`;
+    return name === "repair_file" ? String(path) : [];
+  });
+  return paths.length === 0 ? "the user etcd" : `the owners and modes of ${joinAnd(paths)}`;
 }
 
 function ownFiles({ modes }: Facts): OwnFile[] {
@@ -101,26 +117,24 @@ function restartReasonOf({ missingAccount, deniedData }: Facts, hasOldGroup: boo
 
 const cannotUse = (paths: readonly string[]): string => `the user etcd cannot use ${joinAnd(paths)}`;
 
-function missingDisk(mountPoint: string, { logs }: Facts, dataFolder: string): Diagnostic {
-  const forget = `sudo rm ${MACHINE.mountFile}`;
+function missingDisk(mountPoint: string, dataFolder: string): Diagnostic {
   // A member must not start with an old copy of its log, which lacks writes that it has acknowledged.
-  const withoutDisk =
-    logs === "0"
-      ? `run \`${forget}\` on its machine`
-      : `run \`${moveDataCommand(dataFolder)} && ${forget}\` on its machine; omit mv if that folder is a current copy`;
+  // The command is the same for machines without such a copy, so that the user cannot pick the wrong one.
+  const move = `[ ! -e ${dataPaths(dataFolder).dataDir} ] || ${moveDataCommand(dataFolder)}`;
   return {
     message: `its data was on a disk at ${mountPoint}, which is not mounted`,
     remedy: [
       `mount that disk or a new one at ${mountPoint}, also at boot, and run the same command again`,
-      `to do without a disk instead, keep it from being mounted again, and ${withoutDisk}`,
+      "to use the root disk instead, read docs/recovery.md#a-missing-disk, and first run this on that machine:",
+      `  \`sudo sh -ec '${move}; rm ${MACHINE.mountFile}'\``,
     ].join("\n"),
   };
 }
 
-/** Returns a shell command that moves a member's data directory to a new folder beside it. */
+/** Returns a shell command for root that moves a member's data directory to a new folder beside it. */
 export function moveDataCommand(dataFolder: string): string {
   const { dataDir, oldDataPrefix } = dataPaths(dataFolder);
-  return `sudo mv -T ${dataDir} ${oldDataPrefix}$(date -u +%Y%m%dT%H%M%SZ)`;
+  return `mv -T ${dataDir} ${oldDataPrefix}$(date -u +%Y%m%dT%H%M%SZ)`;
 }
 
 /** Returns the first problem with permissions that `up` cannot repair. */

@@ -66,6 +66,13 @@ function* otherInstallations(fleet: Fleet, host: Host, facts: Facts): Iterable<P
     yield oldEtcdProblem(`another etcd is installed: ${paths.join(", ")}`, remedy);
   }
 
+  if (!hasRecord && facts["missingMount"]) {
+    yield {
+      message: `an earlier member has left its data on a disk at ${facts["missingMount"]}, which is not mounted`,
+      remedy: `mount that disk or a new one; to use the root disk, never mount the old one there again, and run \`sudo rm ${MACHINE.mountFile}\``,
+    };
+  }
+
   if (hasRecord && facts["tlsLink"] === "" && lines(facts["existing"]).includes(MACHINE.tlsFolder)) {
     yield {
       message: `${MACHINE.tlsFolder} has your own certificates`,

@@ -22,6 +22,7 @@ import {
   type Teardown,
   type TeardownRequest,
 } from "../target";
+import { describeRepairs } from "./access";
 import { SshBackupStore } from "./backups";
 import { checkPki, memberCertificates } from "./certificates";
 import type { Fleet } from "./fleet";
@@ -113,7 +114,9 @@ export class SshDeployment implements Deployment {
     const repairable = fleet.running.filter(
       (host) => fleet.wanted.includes(host) && fleet.installedOn(host).repairs.length > 0,
     );
-    const repairs = repairable.map(({ label }) => `${label}: repair the owners and modes of its files`);
+    const repairs = repairable.map(
+      (host) => `${host.label}: repair ${describeRepairs(fleet.installedOn(host))}`,
+    );
     const cleanUps = fleet.former.map((host) => describeCleanUp(fleet, host));
 
     const receivers = machines.unstaged.map(([{ label }]) => label);
@@ -139,7 +142,7 @@ export class SshDeployment implements Deployment {
 
   private async repairFiles(host: Host): Promise<void> {
     await host.change(...this.fleet.installedOn(host).repairs);
-    this.io.onLine(`${host.label}: repaired the owners and modes of its files`);
+    this.io.onLine(`${host.label}: repaired its files`);
     await this.fleet.inspect([host]);
   }
 

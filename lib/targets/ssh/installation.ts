@@ -75,7 +75,8 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     isRunning: /^MainPID=[1-9]/m.test(unit) && !isFailing,
     hasPreparedRestore: Boolean(facts["prepared"]),
     restoreToken: /restored-([\w-]+)$/.exec(facts["restored"] ?? "")?.[1],
-    isEnabled: /^UnitFileState=enabled$/m.test(unit),
+    // systemd notices a deleted unit only when it reloads.
+    isEnabled: /^UnitFileState=enabled$/m.test(unit) && unitChecksum !== undefined,
     timer: timerStateOf(facts),
     copyProgram: facts["copyProgram"],
     data,
@@ -87,7 +88,7 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     wasReady: started !== undefined,
     databaseBytes: Number(facts["databaseBytes"] ?? 0),
     dataDir: dataPaths(dataFolder).dataDir,
-    setAsideCommand: `sudo systemctl stop etcd && ${moveDataCommand(dataFolder)}`,
+    setAsideCommand: `sudo systemctl stop etcd && sudo ${moveDataCommand(dataFolder)}`,
     logMemberId: data === "kept" ? memberIdInLog(Buffer.from(logStart.replace(/\s/g, ""), "hex")) : undefined,
     initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
     trust,

@@ -119,7 +119,7 @@ function machineReport(fleet: Fleet, host: Host): MachineReport {
 
   const problems: Diagnostic[] = [];
   if (causes.length > 0) {
-    const remedy = `Run ${quotedCommand("up")}, which repairs this or says how.`;
+    const remedy = `Run ${quotedCommand("up")}, which repairs this or prints the fix.`;
     problems.push({ message: `${name} would not start again: ${causes.join("; ")}`, remedy });
   }
   if (timer !== "on") {

@@ -7,6 +7,7 @@ import {
   expectRolled,
   expectVoters,
   hourlyBackup,
+  problemRow,
   refuses,
   RESTORE,
   sudoCommands,
@@ -98,12 +99,54 @@ describe("owners and modes", OPTIONS, () => {
     await expectRepaired();
   });
 
+  test("status and up: name the keys that the members cannot read", async () => {
+    await onAll("chmod 600 /etc/etcd/tls/*.key");
+    expect((await lab.run("status")).output).toContain(
+      "etcd01: the member cannot load its certificate or key",
+    );
+    expect(await up(lab)).toContain("etcd01: repair the owners and modes of /etc/etcd/tls/*");
+  });
+
+  test("verify and up: name the folder that the package etcd-server closes, and their advice opens it", async () => {
+    // The member is frozen, because it would exit within 30 s.
+    await lab.on("etcd02", "chmod 700 /var/lib/etcd; kill -STOP $(systemctl show --value -p MainPID etcd)");
+    expect(await readiness("--call-timeout", "2s")).toMatch(
+      /^etcd02 would not start again: .* cannot use \/var\/lib\/etcd$/m,
+    );
+    await lab.on("etcd02", "systemctl kill --signal=KILL etcd");
+    await lab.on("etcd02", sudoCommands(await fails(...UP))[0]!);
+    await up(lab);
+    await expectRepaired();
+  });
+
   test("up: takes our files back from other users", async () => {
     const files = "/etc/etcd/tls/peer.key /usr/local/sbin/etcd-backup";
     await lab.on("etcd02", `chown admin ${files}; chmod o+rw ${files}`);
     await up(lab);
     expect(await lab.on("etcd02", `stat -c '%a %U:%G' ${files}`)).toBe("640 root:etcd\n755 root:root");
     await hourlyBackup(lab);
+  });
+
+  test("up: follows no link in a folder of keys that the user etcd owns", async () => {
+    await lab.on("etcd02", "chown -R etcd: /etc/etcd/tls/; ln -s /etc/shadow /etc/etcd/tls/link");
+    await up(lab);
+    expect(await lab.on("etcd02", "ls /etc/etcd/tls/")).not.toContain("link");
+  });
+
+  test("verify and up: report and repair a deleted unit", async () => {
+    await lab.on("etcd02", "rm /etc/systemd/system/etcd.service");
+    expect(await readiness()).toContain("etcd02 would not start again: etcd.service is not enabled");
+    await up(lab);
+    await expectRepaired();
+  });
+
+  test("verify and up: leave a member alone whose drop-in sets different groups", async () => {
+    const dropIn = "/etc/systemd/system/etcd.service.d/groups.conf";
+    const reload = "systemctl daemon-reload; systemctl restart etcd";
+    const write = `printf '[Service]\\nGroup=certs\\nSupplementaryGroups=etcd\\n' | install -Dm 644 /dev/stdin ${dropIn}`;
+    await lab.on("etcd02", `groupadd certs; ${write}; ${reload}`);
+    await expectRepaired();
+    await lab.on("etcd02", `rm ${dropIn}; ${reload}`);
   });
 
   test("up: restarts one member at a time after new IDs, even with renewed certificates, and follows no link", async () => {
@@ -224,6 +267,7 @@ describe("disks", OPTIONS, () => {
     await lab.succeeds("backup", "take");
     await etcdctl(lab, "put", "colour", "blue");
     await Promise.all(THREE.map((name) => lab.reboot(name)));
+    await lab.on("etcd01", "rm -r /var/lib/etcd/data");
     await onAll(
       "! systemctl start etcd; journalctl --sync; journalctl -u etcd | grep 'which is not mounted'",
     );
@@ -235,6 +279,7 @@ describe("disks", OPTIONS, () => {
         /(etcd0\d: its data was on a disk at \/var\/lib\/etcd, which is not mounted\n){3}/,
       );
       expect(output).not.toMatch(/delete-data|restore --from/);
+      expect(sudoCommands(output), "one command for machines with and without a log").toHaveLength(1);
     }
     await lab.succeeds("down", "--yes");
     expect(await rootDisks()).toEqual(before);
@@ -303,6 +348,16 @@ describe("disks", OPTIONS, () => {
     await unmountDisk(lab, "etcd02");
     const output = await lab.succeeds("down", "--yes", "--delete-data");
     expect(output).toContain("etcd02: uninstalled etcd; its data remains on the disk of /var/lib/etcd");
-    expect(await onAll("ls /etc/etcd 2>/dev/null || :")).toEqual(["", "", ""]);
+    expect(await onAll("ls /etc/etcd 2>/dev/null || :")).toEqual(["", "data-mount", "data-mount"]);
+  });
+
+  test("up: refuses machines whose missing disks have the data of a deleted cluster, until its advice is followed", async () => {
+    await lab.define({ members: THREE });
+    const output = await refuses(lab, UP);
+    for (const name of ["etcd02", "etcd03"]) {
+      expect(output).toMatch(problemRow(name, "an earlier member has left its data"));
+      await lab.on(name, sudoCommands(output)[0]!);
+    }
+    await up(lab);
   });
 });
