@@ -275,3 +275,17 @@ describe.each(OLD_LOG_FAULTS)("after the fault: %s", (fault) => {
     expect(await simulation.up()).toBeUndefined();
   });
 });
+
+test("up: reports a lost quorum, even if a new member's machine is blocked", async () => {
+  const simulation = await deploy(3, [["forbid the binary", 0]]);
+  setMembers(simulation, "def");
+  await simulation.up();
+  setMembers(simulation, "abc");
+  fail(simulation, [
+    ["unmount the disk", 4],
+    ["crash", 4],
+    ["damage the data", 3],
+  ]);
+  expect((await simulation.up())?.message).toContain("the members have no quorum");
+  await simulation.repair();
+});

@@ -94,13 +94,14 @@ const endAllFreezes = ({ project }: User): void => endFreezes(project, frozenHos
 const wantedHosts = ({ network, definition }: Project): Host[] =>
   definition.members.map((name) => network.host(name));
 
+const isListed = ({ network }: Project, name: string): boolean =>
+  network.current?.entries.some(({ host }) => host === name) === true;
+
 /** The machines of wanted and listed members on which an old disk has returned. */
 export const hostsWithOldLog = (project: Project): Host[] =>
   wantedHosts(project).filter(
     ({ name, disk, blocker }) =>
-      disk?.hasReturned === true &&
-      blocker !== "its disk is not mounted" &&
-      project.network.current?.entries.some(({ host }) => host === name),
+      disk?.hasReturned === true && blocker !== "its disk is not mounted" && isListed(project, name),
   );
 
 export const hostsWithBlocker = (project: Project): Host[] =>
@@ -225,7 +226,7 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
   "blocker of a member that leaves": {
     pattern: /is missing or not reachable|no quorum, so/,
     isTrue: (project) =>
-      hostsWithBlocker(project).length === 0 &&
+      !hostsWithBlocker(project).some(({ name }) => isListed(project, name)) &&
       [...project.network.hosts.values()].some(({ blocker }) => blocker !== undefined) &&
       lacksMajority(project, ({ blocker, disk }) => blocker === undefined && disk?.isDamaged !== true),
     follow: ({ project }) => project.network.hosts.forEach((host) => (host.blocker = undefined)),
