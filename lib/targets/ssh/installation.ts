@@ -75,8 +75,7 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     isRunning: /^MainPID=[1-9]/m.test(unit) && !isFailing,
     hasPreparedRestore: Boolean(facts["prepared"]),
     restoreToken: /restored-([\w-]+)$/.exec(facts["restored"] ?? "")?.[1],
-    // systemd notices a deleted unit only when it reloads.
-    isEnabled: /^UnitFileState=enabled$/m.test(unit) && unitChecksum !== undefined,
+    isEnabled: isUnitEnabled(unit, unitChecksum),
     timer: timerStateOf(facts),
     copyProgram: facts["copyProgram"],
     data,
@@ -104,6 +103,11 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
 function dataStateOf({ logs = "0", started }: Facts): Installed["data"] {
   if (logs !== "0") return "kept";
   return started === undefined ? "none" : "lost";
+}
+
+/** Whether etcd's unit exists, and starts at boot. systemd notices a deleted unit only when it reloads. */
+function isUnitEnabled(properties: string, checksum: string | undefined): boolean {
+  return checksum !== undefined && /^UnitFileState=enabled$/m.test(properties);
 }
 
 function timerStateOf({ timer = "" }: Facts): Installed["timer"] {
