@@ -267,8 +267,8 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     // All members time out together. Without a quorum, none can be removed.
     expect(output.match(/get-console-output/g), output).toHaveLength(3);
     expect(output).not.toContain("member remove");
-    expect(output.match(/only if the data is damaged.*\n.*/g)).toEqual([
-      expect.stringContaining("cdktf-etcd restore --from"),
+    expect(output.match(/only if the data is damaged.*\n.*\n.*/g)).toEqual([
+      expect.stringMatching(/etcd-2 may still have data.*\n.*cdktf-etcd restore --from/),
     ]);
     expect(instanceIds(await life.readBack())).toEqual(instanceIds(state));
   });
