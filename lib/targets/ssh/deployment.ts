@@ -218,18 +218,7 @@ export class SshDeployment implements Deployment {
         }
       });
       if (deleteData) {
-        await Promise.all(
-          hosts.map(async (host) => {
-            const { missingMount } = fleet.installedOn(host);
-            await fleet.uninstall(host, "delete_data");
-            if (missingMount === undefined) onLine(`${host.label}: uninstalled etcd, and deleted its data`);
-            else {
-              onLine(
-                `${host.label}: uninstalled etcd; its data remains on the disk of ${missingMount}, which is not mounted`,
-              );
-            }
-          }),
-        );
+        await Promise.all(hosts.map((host) => fleet.uninstall(host, "delete_data").then(onLine)));
       }
 
       if (deleteBackups) {

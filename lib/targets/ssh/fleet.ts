@@ -223,11 +223,23 @@ export class Fleet {
     await host.change(["stop_units", ...units]);
   }
 
-  /** Stops and uninstalls etcd on a machine, and either deletes its data or moves the data aside. */
-  async uninstall(host: Host, data: "delete_data" | "set_data_aside"): Promise<void> {
+  /**
+   * Stops and uninstalls etcd on a machine, and either deletes its data or moves the data aside.
+   *
+   * @returns a line for the user that says what has become of the data
+   */
+  async uninstall(host: Host, data: "delete_data" | "set_data_aside"): Promise<string> {
+    const { missingMount } = this.installedOn(host);
     await this.stop(host);
     await host.change([data], ["uninstall", ...installedPaths(this.cluster)]);
     this.facts.delete(host);
+
+    const done = `${host.label}: uninstalled etcd`;
+    if (missingMount !== undefined) {
+      return `${done}; its data remains on the disk of ${missingMount}, which is not mounted`;
+    }
+    if (data === "delete_data") return `${done}, and deleted its data`;
+    return `${done}, and kept its data in ${this.cluster.dataDir}`;
   }
 
   /** Deletes this computer's saved list of the cluster's machines and members, so that `up` can start from scratch. */

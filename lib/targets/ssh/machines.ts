@@ -368,9 +368,8 @@ export class SshMachines implements Machines {
     const gone = fleet.former.filter((host) => !fleet.isRecordedMember(host));
     const lost = gone.filter((host) => !fleet.isOwn(host));
     for (const host of gone.filter((machine) => fleet.isOwn(machine))) {
-      await fleet.tolerateOnFormerHost(host, fleet.uninstall(host, "set_data_aside"));
+      await fleet.tolerateOnFormerHost(host, fleet.uninstall(host, "set_data_aside").then(onLine));
       if (fleet.isOwn(host)) lost.push(host);
-      else onLine(`${host.label}: uninstalled etcd, and kept its data in ${fleet.cluster.dataDir}`);
     }
 
     const installed = lost.filter((host) => host.failure !== undefined || fleet.isOwn(host));
