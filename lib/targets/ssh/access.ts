@@ -32,8 +32,7 @@ const KEY_MODE = 0o640;
 const NO_ACCOUNT = "the user or group etcd does not exist";
 
 /** Parses the output of the remote shell functions `inspect` and `inspect_keys`. */
-export function parseAccess(reported: Facts, dataFolder: string): Access {
-  const facts = withoutOtherIds(reported);
+export function parseAccess(facts: Facts, dataFolder: string): Access {
   const { runningGroup = "", group, missingAccount, missingMount = "" } = facts;
   const hasOldGroup = runningGroup !== "" && runningGroup !== group;
   const files = ownFiles(facts);
@@ -57,12 +56,6 @@ export function parseAccess(reported: Facts, dataFolder: string): Access {
     restartReason: restartReasonOf(facts, hasOldGroup),
     blocker,
   };
-}
-
-/** Drops what the user etcd was denied if a drop-in gives etcd other IDs, with which it may well have access. */
-function withoutOtherIds(facts: Facts): Facts {
-  if (!/^((User|Group)=(?!etcd$)|SupplementaryGroups=)./m.test(facts["unit"] ?? "")) return facts;
-  return Object.fromEntries(Object.entries(facts).filter(([name]) => !/^(denied|locked)/.test(name)));
 }
 
 /** Names what the repairs change, e.g. `the owners and modes of /usr/local/bin/etcd`. */

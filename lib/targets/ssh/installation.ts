@@ -210,12 +210,13 @@ export class Installation {
   install(installed: Installed, existingCluster?: string): Call[] {
     return [
       ["prepare"],
-      ["repair_data"],
       ...installed.repairs,
       ...(installed.build === this.build ? [] : [["install_binaries", this.build] as const]),
       ...this.writeTls(installed, installed.hasOldGroup),
       ...this.write(installed, this.files(existingCluster)),
       ...this.enable(),
+      // This needs the unit's user, which systemd knows only after `enable` has reloaded the unit.
+      ["repair_data"],
     ];
   }
 

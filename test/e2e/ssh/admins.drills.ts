@@ -127,10 +127,18 @@ describe("owners and modes", OPTIONS, () => {
     await hourlyBackup(lab);
   });
 
-  test("up: follows no link in a folder of keys that the user etcd owns", async () => {
-    await lab.on("etcd02", "chown -R etcd: /etc/etcd/tls/; ln -s /etc/shadow /etc/etcd/tls/link");
+  test("up: keeps the links in a folder of keys that the user etcd owns, and follows none", async () => {
+    const inFolder = (commands: string) => lab.on("etcd02", `cd /etc/etcd/tls/; ${commands}`);
+    await inFolder("mv server.key /etc/etcd/; ln -s /etc/etcd/server.key .; chown -R etcd: .");
+    await inFolder("touch /root/secret; ln -s /root/secret link");
     await up(lab);
-    expect(await lab.on("etcd02", "ls /etc/etcd/tls/")).not.toContain("link");
+    expect(await inFolder("readlink server.key link")).toBe("/etc/etcd/server.key\n/root/secret");
+
+    await inFolder("ln -sf /root/secret peer.key");
+    await up(lab);
+    expect(await inFolder("stat -c '%a %U:%G %s' /root/secret")).toBe("644 root:root 0");
+    await inFolder("mv /etc/etcd/server.key .; rm link");
+    await expectRepaired();
   });
 
   test("verify and up: report and repair a deleted unit", async () => {
@@ -140,13 +148,21 @@ describe("owners and modes", OPTIONS, () => {
     await expectRepaired();
   });
 
-  test("verify and up: leave a member alone whose drop-in sets different groups", async () => {
-    const dropIn = "/etc/systemd/system/etcd.service.d/groups.conf";
-    const reload = "systemctl daemon-reload; systemctl restart etcd";
-    const write = `printf '[Service]\\nGroup=certs\\nSupplementaryGroups=etcd\\n' | install -Dm 644 /dev/stdin ${dropIn}`;
-    await lab.on("etcd02", `groupadd certs; ${write}; ${reload}`);
+  test("verify, up and roll: use the user and the groups that a drop-in sets", async () => {
+    const dropIn = "/etc/systemd/system/etcd.service.d/ids.conf";
+    const ids = "[Service]\nUser=other\nGroup=other\nSupplementaryGroups=adm etcd";
+    const stop = "systemctl daemon-reload; systemctl stop etcd";
+    await lab.on("etcd02", `useradd -rU other; echo "$1" | install -Dm 644 /dev/stdin ${dropIn}`, ids);
+    await lab.on("etcd02", `${stop}; chown -R other: /var/lib/etcd/data; systemctl start etcd`);
     await expectRepaired();
-    await lab.on("etcd02", `rm ${dropIn}; ${reload}`);
+
+    await lab.on("etcd02", "chmod o-rwx /usr/local/bin/etcd");
+    expect(await readiness()).toMatch(/^etcd02 would not start again: .* \/usr\/local\/bin\/etcd$/m);
+    await lab.succeeds("roll", "etcd02", "--yes", "--timeout", TIMEOUT);
+    await expectRepaired();
+
+    await lab.on("etcd02", `rm ${dropIn}; ${stop}`);
+    await up(lab);
   });
 
   test("up: restarts one member at a time after new IDs, even with renewed certificates, and follows no link", async () => {
@@ -342,7 +358,7 @@ describe("disks", OPTIONS, () => {
   test("up and down: remove machines whose disks are missing", async () => {
     await unmountDisk(lab, "etcd03");
     await lab.define({ members: ["etcd01", "etcd02"] });
-    await up(lab);
+    expect(await up(lab)).toContain("etcd03: uninstalled etcd; its data remains on the disk of");
     await expectVoters(lab, ["etcd01", "etcd02"]);
 
     await unmountDisk(lab, "etcd02");
