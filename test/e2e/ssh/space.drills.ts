@@ -112,7 +112,8 @@ describe("one machine", { timeout: 2 * STEP_MS, skip: labProblem() !== undefined
     const failure = failsWith("150MiB");
     await expect.poll(unitState, WAIT).toBe("deactivating");
 
-    await on("kill $(ss -Htnp state established sport 22 | grep -oP 'pid=\\K\\d+' | sort -u)");
+    // A process of sshd may end with its parent, before its own signal.
+    await on("kill $(ss -Htnp state established sport 22 | grep -oP 'pid=\\K\\d+' | sort -u) || :");
     expect(await failure).toContain("the SSH connection was lost");
     expect(await failure).not.toContain("stopped");
 
