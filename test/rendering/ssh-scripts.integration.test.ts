@@ -69,6 +69,13 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
     ).toBe("700");
   });
 
+  test("inspect: works with a full disk, even in bash before 5.1", async () => {
+    // Those versions write each here-string to a temporary file, and so does their compatibility mode.
+    const output = await run(`mount -t tmpfs -o size=4k tmpfs /var/cache; fallocate -l 4k /var/cache/filler
+      TMPDIR=/var/cache BASH_COMPAT=50; inspect ${MACHINE.envFile}`);
+    expect(output).toContain("tag logs 0");
+  });
+
   test("store_backup: leaves the reserve only if asked, and only on etcd's disk", async () => {
     const output = await run(`mount -t tmpfs -o size=600m tmpfs /var/lib
       mount -t tmpfs -o size=300m tmpfs /var/cache
