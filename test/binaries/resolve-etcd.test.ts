@@ -7,6 +7,7 @@ import { resolveEtcd, resolveProgram, type ResolveEtcdOptions } from "../../lib/
 import { ExternalError } from "../../lib/common/errors";
 import { fakeEtcd } from "../support/fake-etcd";
 import { releaseServer, sendTarball, type ReleaseServer } from "../support/release-server";
+import { stubPlatform } from "../support/stubs";
 import { temporaryFolder } from "../support/temporary-folder";
 
 const ARCHITECTURE = hostArchitecture()!;
@@ -24,6 +25,8 @@ beforeAll(async () => {
 });
 afterAll(() => server?.close());
 beforeEach(() => {
+  // The mirror has only Linux tarballs. Their programs are shell scripts, so they also run on macOS.
+  stubPlatform("linux");
   folder = temporaryFolder("resolve");
   cacheDir = join(folder, "cache");
   lines = [];

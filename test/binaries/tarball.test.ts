@@ -1,12 +1,13 @@
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
-import { mkdir, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
+import fs, { mkdir, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { placeFile } from "../../lib/binaries/cache";
 import { cachedTarball, tarballPath, type CachedTarball } from "../../lib/binaries/tarball";
+import { stubBuiltin } from "../support/stubs";
 import { temporaryFolder } from "../support/temporary-folder";
 
 /** Small, because vitest compares buffers slowly. */
@@ -78,14 +79,11 @@ test("placeFile: replaces the file with a hard link", async () => {
 
 test("placeFile: copies to another file system", async () => {
   const { file } = await get();
-  const elsewhere = temporaryFolder("elsewhere", "/dev/shm");
-  try {
-    expect((await stat(elsewhere)).dev).not.toBe((await stat(file)).dev);
-    await placeFile(file, join(elsewhere, "etcd.tar.gz"));
-    expect(await readFile(join(elsewhere, "etcd.tar.gz"))).toEqual(CONTENT);
-  } finally {
-    await rm(elsewhere, { recursive: true });
-  }
+  const target = join(cacheDir, "copy");
+  stubBuiltin(fs, "link", () => Promise.reject(new Error("EXDEV")));
+  await placeFile(file, target);
+  expect(await readFile(target)).toEqual(CONTENT);
+  expect((await stat(target)).nlink).toBe(1);
 });
 
 test("placeFile: replaces a dangling link", async () => {

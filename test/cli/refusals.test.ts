@@ -22,16 +22,16 @@ describe("up fails", () => {
   });
 
   test("if local.etcdPath is not etcd", async () => {
-    writeFileSync("cluster.yaml", "name: demo\ntarget: local\nlocal: { etcdPath: /bin/true }\n");
+    writeFileSync("cluster.yaml", "name: demo\ntarget: local\nlocal: { etcdPath: /bin/echo }\n");
     const { code, stderr } = await cli("up");
     expect(code).toBe(EXIT.external);
-    expect(stderr).toContain("local.etcdPath: /bin/true is not etcd");
+    expect(stderr).toContain("local.etcdPath: /bin/echo is not etcd");
     expect(existsSync("cdktf.out")).toBe(false);
   });
 
   test("if cdktf.json is invalid", async () => {
     writeFileSync("cdktf.json", "{");
-    vi.stubEnv("TERRAFORM_BINARY_NAME", "/bin/true");
+    vi.stubEnv("TERRAFORM_BINARY_NAME", "/bin/echo");
     const { code, stderr } = await cli("up");
     expect(code, stderr).toBe(EXIT.external);
     expect(stderr).toContain("cdktf.json is not a JSON object");

@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { constants } from "node:os";
 import { expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
@@ -50,15 +50,16 @@ function failureOf(work: () => void): unknown {
   throw new Error("did not fail");
 }
 
+const systemError = (code: keyof typeof constants.errno, call: object): Error =>
+  Object.assign(new Error(code), { code, errno: -constants.errno[code], ...call });
+
 test("reportError: prints errors of the operating system without a stack trace", () => {
-  const full = failureOf(() => writeFileSync("/dev/full", "text"));
-  expect(report(full)).toEqual({
+  expect(report(systemError("ENOSPC", { syscall: "write" }))).toEqual({
     code: EXIT.external,
     stderr:
       "error: write: no space left on device\n  free some disk space, then run the same command again\n",
   });
-  const [code, errno] = ["EACCES", -constants.errno.EACCES];
-  const denied = Object.assign(new Error(code), { code, errno, syscall: "open", path: "/x" });
+  const denied = systemError("EACCES", { syscall: "open", path: "/x" });
   expect(report(denied).stderr).toContain("error: open /x: permission denied\n  check the owner");
 });
 

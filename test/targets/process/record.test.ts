@@ -1,5 +1,4 @@
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -60,16 +59,10 @@ test.each(["", "\0", "null", "[]", '"text"', "{}", '{"pid": -1}', JSON.stringify
   },
 );
 
-test("startTimeOf: ignores zombie processes", async () => {
-  // The child exits after `exec` has replaced the shell with sleep, which never reaps its children.
-  const script = "(until grep -q sleep /proc/$$/comm; do sleep 0.01; done) & echo $!; exec sleep 60";
-  const parent = spawn("sh", ["-c", script], { stdio: ["ignore", "pipe", "ignore"] });
-  try {
-    const [text] = (await once(parent.stdout, "data")) as [Buffer];
-    const pid = Number(text.toString());
-    while (startTimeOf(pid) !== undefined) await new Promise((resolve) => setTimeout(resolve, 10));
-    expect(() => process.kill(pid, 0)).not.toThrow();
-  } finally {
-    parent.kill("SIGKILL");
-  }
+test("startTimeOf: ignores zombie processes", () => {
+  const pid = spawn("true").pid!;
+  // Without yielding, Node cannot reap the process.
+  for (const until = Date.now() + 60_000; startTimeOf(pid) !== undefined && Date.now() < until;);
+  expect(startTimeOf(pid)).toBeUndefined();
+  expect(() => process.kill(pid, 0)).not.toThrow();
 });

@@ -84,13 +84,8 @@ describe("startMember with mutual TLS", () => {
 
 test("startMember: runs etcd in a new session, which Ctrl-C does not affect", async () => {
   const record = await members.start(await members.optionsFor("a"));
-  const stat = readFileSync(`/proc/${record.pid}/stat`, "utf8");
-  const [, , processGroup, session, terminal] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  expect({ processGroup, session, terminal }).toEqual({
-    processGroup: String(record.pid),
-    session: String(record.pid),
-    terminal: "0",
-  });
+  // A negative PID names a process group. Node creates one only together with a session.
+  expect(() => process.kill(-record.pid, 0)).not.toThrow();
 });
 
 test("startMember: does nothing if the member is running", async () => {
@@ -102,13 +97,14 @@ test("startMember: does nothing if the member is running", async () => {
 test("startMember: inherits only PATH, HOME and TZ", async () => {
   vi.stubEnv("ETCD_HEARTBEAT_INTERVAL", "not a number");
   vi.stubEnv("SECRET_OF_THE_SHELL", "1");
-  const record = await members.start(await members.optionsFor("a"));
-  const names = readFileSync(`/proc/${record.pid}/environ`, "utf8")
-    .split("\0")
-    .map((variable) => variable.split("=")[0]!)
-    .filter((name) => name !== "" && !name.startsWith("ETCD_"));
-  expect(["PATH", "HOME", "TZ"]).toEqual(expect.arrayContaining(names));
-  expect(readFileSync(`/proc/${record.pid}/environ`, "utf8")).not.toContain("ETCD_HEARTBEAT_INTERVAL");
+  const etcd = join(members.stateDir, "etcd");
+  writeFileSync(etcd, '#!/bin/sh\nenv >"$0.env"\n', { mode: 0o755 });
+  await failureOf(members.start(await members.optionsFor("a", { etcd })));
+
+  const variables = readFileSync(`${etcd}.env`, "utf8");
+  // The script's shell sets PWD, SHLVL and _.
+  expect(variables).not.toMatch(/^(?!(PATH|HOME|TZ|ETCD_\w+|PWD|SHLVL|_)=).+/m);
+  expect(variables).not.toContain("ETCD_HEARTBEAT_INTERVAL");
 });
 
 test("startMember: reports an invalid setting, and cleans up", async () => {

@@ -75,7 +75,8 @@ test("stopMember: does not stop another process with the recorded PID", async ()
   await stopMember(folder);
   const other = spawn("sleep", ["60"]);
   try {
-    writeRecord(folder, { ...record, pid: other.pid! });
+    // On macOS, start times are in whole seconds, so both processes could have the same one.
+    writeRecord(folder, { ...record, pid: other.pid!, startTime: "earlier" });
     expect((await stopMember(folder)).message).toBe(`process ${other.pid!} was not running`);
     expect(startTimeOf(other.pid!)).toBeDefined();
   } finally {
