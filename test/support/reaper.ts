@@ -8,9 +8,19 @@ import type { Socket } from "node:net";
  */
 const SCRIPT = `
 cat >/dev/null
+working_directories() {
+  if [ -e /proc/self/cwd ]; then
+    cd /proc && find [0-9]*/cwd -maxdepth 0 -printf 'p%h\\nn%l\\n'
+  else
+    lsof -d cwd -Fpn
+  fi
+}
 workers() {
-  for process in /proc/[0-9]*; do
-    case "$(readlink "$process/cwd")" in "$1" | "$1"/*) echo "\${process#/proc/}" ;; esac
+  working_directories | while read -r field; do
+    case "$field" in
+      p*) pid="\${field#p}" ;;
+      "n$1" | "n$1"/*) echo "$pid" ;;
+    esac
   done
 }
 attempt=0
