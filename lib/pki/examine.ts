@@ -145,5 +145,6 @@ export function reasons(certFile: string, problems: readonly FileProblem[]): str
 /** Returns a problem if a private key's file mode gives access to its group or others. `up` and `pki init` fix this. */
 export function modeProblems({ keyFile }: AuthorityPlan | LeafPlan, { projectDir }: Pki): FileProblem[] {
   if (!isOpenToOthers(join(projectDir, keyFile))) return [];
-  return [problemOf("unsuitable", keyFile, "is accessible to other users", `run chmod 600 ${keyFile}`)];
+  const remedy = `run chmod 600 ${keyFile} (if that has no effect, as under /mnt/c in WSL, first move the project to your Linux home folder)`;
+  return [problemOf("unsuitable", keyFile, "is accessible to other users", remedy)];
 }

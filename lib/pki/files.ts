@@ -106,7 +106,8 @@ export function restrictToOwner(keyFile: string): boolean {
   return explainErrors(() => {
     if (!isOpenToOthers(keyFile)) return false;
     chmodSync(keyFile, KEY_MODE);
-    return true;
+    // Some file systems ignore chmod, such as Windows drives in WSL.
+    return !isOpenToOthers(keyFile);
   });
 }
 

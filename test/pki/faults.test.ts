@@ -1,7 +1,7 @@
 /** Invalid files in `pki/`: what a deploy reports, and what `pki init` does. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { execFileSync } from "node:child_process";
-import { chmodSync, cpSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import fs, { chmodSync, cpSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { ExternalError } from "../../lib/common/errors";
 import { UPDATE_PKI } from "../../lib/pki/advice";
@@ -10,6 +10,7 @@ import { validatePki, pkiWarnings } from "../../lib/pki/validate";
 import { TestAuthority } from "../support/certificates";
 import { daysFromNow, onAws, PkiProject } from "../support/pki-project";
 import { skipWithout } from "../support/skip";
+import { stubBuiltin } from "../support/stubs";
 
 const CLUSTER = onAws({ members: 1 });
 const CA = "pki/demo/client-ca";
@@ -156,6 +157,22 @@ test("pki init: keeps keys that other users can read, and fixes their mode", asy
   expect(steps.map(({ kind }) => kind)).toEqual(["restricted", "kept", "restricted", "kept", "kept", "kept"]);
   expect([CA, SERVER].map((pair) => project.mode(`${pair}.key`))).toEqual(["600", "600"]);
   expect(project.contents()).toEqual(before);
+});
+
+test("pki init: does not claim to restrict a key if chmod has no effect; moving the project helps", async () => {
+  const project = await PkiProject.withCertificates(CLUSTER);
+  const chmod = chmodSync;
+  chmod(project.path(`${CA}.key`), 0o777);
+  stubBuiltin(fs, "chmodSync", (path, mode) => {
+    if (!String(path).startsWith(project.folder)) chmod(path, mode);
+  });
+  expect((await project.ensure(CLUSTER))[0]?.kind).toBe("kept");
+  expect(told(project)).toEqual([expect.stringMatching(/run chmod 600 .*WSL.*move the project/)]);
+
+  const moved = PkiProject.create();
+  renameSync(project.path("pki"), moved.path("pki"));
+  expect((await moved.ensure(CLUSTER))[0]?.kind).toBe("restricted");
+  expect(told(moved)).toEqual([]);
 });
 
 describe("expiry", () => {
