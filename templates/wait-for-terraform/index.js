@@ -14,6 +14,8 @@ const pty = require("@lydell/node-pty");
 const CTRL_C = "\x03";
 const WAITING =
   "waiting for Terraform to stop and save its state; if the next run fails on AWS, see docs/aws.md#an-interrupted-deploy of cdktf-etcd";
+const NEEDS_GLIBC = `error: cannot start Terraform: wait-for-terraform (from cdktf-etcd) needs glibc
+  use a system with glibc, such as the image node:24 instead of node:24-alpine`;
 const exitNow = process.exit;
 
 /** Number of Terraform processes. Each stack has its own. */
@@ -25,7 +27,10 @@ let isInterrupted = false;
 exports.spawn = (...args) => {
   // After an interrupted destroy, cdktf-cli would go on with the next stack.
   if (isInterrupted) return { onData() {}, onExit() {}, write() {} };
-  if (!isWatching) watchForInterruptions();
+  if (!isWatching) {
+    checkGlibc();
+    watchForInterruptions();
+  }
 
   const terraform = pty.spawn(...args);
   running++;
@@ -38,6 +43,17 @@ exports.spawn = (...args) => {
   });
   return terraform;
 };
+
+/** Exits on Linux without glibc, where node-pty loads, but its `spawn` ends with a segmentation fault. */
+function checkGlibc() {
+  if (process.platform !== "linux") return;
+  // Otherwise, the report can wait for DNS: https://github.com/nodejs/node/issues/46060
+  process.report.excludeNetwork = true;
+  if (process.report.getReport().header.glibcVersionRuntime !== undefined) return;
+
+  console.error(NEEDS_GLIBC);
+  exitNow(1);
+}
 
 function watchForInterruptions() {
   isWatching = true;

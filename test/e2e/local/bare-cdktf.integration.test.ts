@@ -34,6 +34,13 @@ describe("cdktf", { timeout: SLOW_MS }, () => {
     expect(project.stacks()).toEqual([]);
   });
 
+  test("synth: works without glibc, as on Alpine", async () => {
+    await project.write("musl.cjs", "process.report.getReport = () => ({ header: {} });");
+    const env = { NODE_OPTIONS: "--require ./musl.cjs" };
+    const { code, output } = await project.cdktf(["synth"], { env });
+    expect(code, output).toBe(0);
+  });
+
   test("deploy: the cluster keeps running after the terminal was closed", async () => {
     // script(1) is the terminal. When it is killed, the kernel sends SIGHUP to its processes.
     const line = "echo shell $$; $CDKTF deploy --auto-approve; echo deployed with $?; sleep 600";
