@@ -68,6 +68,18 @@ function install() {
   });
 }
 
-if (require.main === module && !arePackagesCurrent()) install();
+/** Refuses native Windows as lib/cli/main.ts does, because the npm scripts would fail before they reach the CLI. */
+function checkPlatform() {
+  if (process.platform !== "win32") return;
+  console.error(
+    "error: Windows is not supported\n  use WSL 2, and keep the project in your Linux home folder",
+  );
+  process.exit(EXIT.external);
+}
+
+if (require.main === module) {
+  checkPlatform();
+  if (!arePackagesCurrent()) install();
+}
 
 module.exports = { arePackagesCurrent, INSTALL_COMMAND, INSTALLED };

@@ -52,6 +52,7 @@ export async function runCli(argv: readonly string[], signal: AbortSignal): Prom
   let result: number = EXIT.ok;
   let command: Command;
   try {
+    checkPlatform();
     checkNode(process.versions.node);
 
     const { program } = await import("./program.js");
@@ -86,6 +87,14 @@ function programPath(): string | undefined {
   // `resolve` throws if the current folder was deleted.
   const isInCheckout = tryOrUndefined(() => require.main?.filename === resolve(file));
   return isInCheckout && findOnPath("cdktf-etcd").length === 0 ? file : undefined;
+}
+
+/** Refuses native Windows, because the commands need a POSIX shell and file modes. */
+function checkPlatform(): void {
+  if (process.platform !== "win32") return;
+  throw new ExternalError("Windows is not supported", {
+    remedy: "use WSL 2, and keep the project in your Linux home folder",
+  });
 }
 
 /**
