@@ -26,3 +26,33 @@ jobs:
       - run: npm run pin-releases
       - name: Fail if etcd has a new release (see "Release" in docs/CONTRIBUTING.md)
         run: git diff --exit-code lib/cluster/etcd-releases.json
+
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm run local
+      # One test is only for Linux, and a skipped test fails the run if CI is set.
+      - run: env -u CI npm test
+      - name: Back up and restore
+        env:
+          CDKTF_ETCD_CLUSTER: examples/local.yaml
+        run: |
+          bin/cdktf-etcd etcdctl put /app/colour green
+          bin/cdktf-etcd backup take
+          bin/cdktf-etcd etcdctl put /app/colour red
+          bin/cdktf-etcd restore --yes
+          bin/cdktf-etcd etcdctl get /app/colour | grep -x green
+          bin/cdktf-etcd down
+      - uses: hashicorp/setup-terraform@v3
+        with:
+          terraform_version: 1.11.4
+          terraform_wrapper: false
+      - run: bin/cdktf-etcd pki init
+      - run: npx cdktf synth
