@@ -28,7 +28,12 @@ export function parseEndpoints(cluster: {
   readonly expectation?: { readonly members: readonly { name: string; endpoint: string }[] } | undefined;
   readonly connectTo?: ((endpoint: string) => Address | undefined) | undefined;
 }): Endpoint[] {
-  if ((cluster.endpoints === undefined) === (cluster.expectation === undefined)) {
+  if (cluster.expectation === undefined && !Array.isArray(cluster.endpoints)) {
+    throw new UsageError("endpoints must be a list of URLs", {
+      remedy: 'For example, pass `endpoints: ["https://10.0.0.1:2379", "https://10.0.0.2:2379"]`.',
+    });
+  }
+  if (cluster.endpoints !== undefined && cluster.expectation !== undefined) {
     throw new UsageError("pass either `endpoints` or `expectation`, not both", {
       remedy:
         "Use `endpoints` for any etcd cluster, or `expectation` to compare a cluster with its definition.",

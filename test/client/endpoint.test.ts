@@ -54,7 +54,8 @@ describe("parseEndpoints", () => {
 
   test("requires either endpoints or an expectation", () => {
     expect(() => parseEndpoints({ endpoints: [] })).toThrow(UsageError);
-    expect(() => parseEndpoints({})).toThrow(UsageError);
+    expect(() => parseEndpoints({})).toThrow("endpoints must be a list of URLs");
+    expect(() => parseEndpoints({ endpoints: "h:1" as never })).toThrow("endpoints must be a list of URLs");
     expect(() => parseEndpoints({ endpoints: ["h:1"], expectation: { members: [] } })).toThrow(UsageError);
   });
 
