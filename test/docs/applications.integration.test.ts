@@ -1,19 +1,39 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { readFileSync, symlinkSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { CliProject, STACK } from "../support/cli";
-import { HANG_MS } from "../support/timeouts";
+import { slowLink } from "../support/network/slow-link";
+import { HANG_MS, WAIT } from "../support/timeouts";
 
+const page = readFileSync("docs/applications.md", "utf8");
 /** The shell commands of the page, block by block. */
-const blocks = [
-  ...readFileSync(join(__dirname, "..", "..", "docs", "applications.md"), "utf8").matchAll(
-    /^```sh\n(.*?)^```$/gms,
-  ),
-].map(([, lines = ""]) => lines.replaceAll(/^cdktf-etcd /gm, "$CLI "));
+const blocks = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, lines = ""]) =>
+  lines.replaceAll(/^cdktf-etcd /gm, "$CLI "),
+);
+
+/** Checks that the page's TypeScript client gets an event after its connection has gone silent. */
+async function expectWatchToResume(project: CliProject): Promise<void> {
+  const link = await slowLink(project.endpoints()[0]!, { roundTripMs: 0, bytesPerSecond: Infinity });
+  onTestFinished(() => link.stop());
+  const connection = JSON.parse(readFileSync(join(project.folder, "etcd.json"), "utf8")) as object;
+  await project.write("etcd.json", JSON.stringify({ ...connection, endpoints: [link.endpoint] }));
+  symlinkSync(resolve("node_modules"), join(project.folder, "node_modules"));
+
+  const program = `${/```ts\n(.*?)```/s.exec(page)![1]}
+    const watcher = await etcd.watch().key("/micro/user-srv/event").create();
+    watcher.on("put", ({ value }) => console.log(String(value)));
+    console.log("watching");`;
+  const client = project.startProgram([process.execPath, "--input-type=module", "--eval", program]);
+  await expect.poll(() => client.output(), WAIT).toContain("watching\n");
+
+  link.silence();
+  await project.succeeds("etcdctl", "put", "/micro/user-srv/event", "resumed");
+  await expect.poll(() => client.output(), WAIT).toContain("resumed\n");
+}
 
 test(
-  "docs/applications.md: the commands give an application access to its own keys only, and the operator to all",
+  "docs/applications.md: an application can access only its own keys, and keeps its watch if a connection goes silent",
   async () => {
     const project = await CliProject.create({ name: "demo", members: 1 });
     // Slow disks delay commits.
@@ -78,6 +98,8 @@ test(
       expect(granted.code, granted.output).toBe(EXIT.ok);
     }
     expect(await project.run(["grant"])).toMatchObject({ code: EXIT.ok });
+
+    await expectWatchToResume(project);
   },
   HANG_MS,
 );

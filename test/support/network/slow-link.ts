@@ -9,11 +9,16 @@ export interface Link {
   readonly bytesPerSecond: number;
 }
 
+interface Forwarder extends Listener {
+  /** Stops forwarding on open connections, but accepts new ones, like a firewall that has forgotten them. */
+  silence(): void;
+}
+
 /**
  * A proxy that delays and throttles the connections to an endpoint. Like a tunnel with large buffers, it drops nothing
  * and keeps the order, so the answer to a ping waits behind all earlier data.
  */
-export async function slowLink(endpoint: string, link: Link): Promise<Listener> {
+export async function slowLink(endpoint: string, link: Link): Promise<Forwarder> {
   const { protocol, hostname, port } = new URL(endpoint);
   const sockets = new Set<Socket>();
   const server = createServer({ noDelay: true }, (near) => {
@@ -26,6 +31,7 @@ export async function slowLink(endpoint: string, link: Link): Promise<Listener> 
 
   return {
     endpoint: `${protocol}//127.0.0.1:${(server.address() as AddressInfo).port}`,
+    silence: () => sockets.forEach((socket) => socket.pause()),
     stop: async () => {
       sockets.forEach((socket) => socket.destroy());
       await new Promise((done) => server.close(done));
