@@ -33,7 +33,7 @@ const LAST_LINES = 100;
 const MAX_LINE_LENGTH = 16 * 1024;
 
 /**
- * Yields the members' log lines. For an AWS cluster, instead yields shell commands with which the user can read the
+ * Yields the members' log lines. For an AWS cluster, instead yields instructions with which the user can read the
  * logs. Log lines are untrusted input, so print them with `printLine`.
  *
  * @throws {UsageError} if `options.member` or `options.since` is invalid

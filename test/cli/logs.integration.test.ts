@@ -110,10 +110,10 @@ test("logs: prints the commands for AWS", async () => {
   const aws = { region: "eu-west-1", bucket: "", sessionManager: true, ...network };
   writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members, learners: [], aws });
   const { stdout } = await cli("logs", "b", "--follow");
-  expect(stdout.split("\n").filter((line) => /^\w/.test(line))).toEqual([
-    "aws ssm start-session --region eu-west-1 --target i-b # b",
+  expect(stdout.match(/(?<=^ {2}).*/gm)).toEqual([
+    "aws ssm start-session --region eu-west-1 --target i-b",
     "sudo journalctl --unit=etcd --output=cat --lines=100 --follow",
-    "aws ec2 get-console-output --latest --output text --region eu-west-1 --instance-id i-b # b",
+    "aws ec2 get-console-output --latest --output text --region eu-west-1 --instance-id i-b",
   ]);
 });
 

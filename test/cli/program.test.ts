@@ -29,6 +29,7 @@ test.each(COMMANDS)("%s --help: all examples are valid, including those of subco
     const examples = stdout.split("Examples:\n")[1]?.trim().split("\n") ?? [];
     expect(examples.length).toBeGreaterThan(0);
     for (const example of examples) {
+      expect(example, "comment or pattern in zsh").not.toMatch(/[#[*?!]| =/);
       const [self, ...argv] = (example.split(/ [<>] /)[0] ?? "").trim().split(/\s+/);
       expect([self, ...argv.slice(0, words.length)]).toEqual(["cdktf-etcd", ...words]);
       const commands = await program(argv, async () => {});

@@ -17,17 +17,23 @@ const CONFINED = ["unshare", "--mount", "--uts", "--ipc", join(__dirname, "confi
 
 const SUGGESTIONS = `
 This shell has no internet access and no AWS CLI. Files outside the lab's project are read-only.
-The lab cannot power a machine on, so do not use poweroff. It cannot upgrade etcd either. Try:
-  on etcd-1 systemctl stop etcd     # \`on etcd-1\` alone opens a shell on the machine
-  cdktf-etcd verify                 # finds the stopped member
-  on etcd-1 journalctl -u etcd -n 5 # shows its log
+The lab cannot power a machine on, so do not use poweroff. It cannot upgrade etcd either.
+
+Stop a member, find it with verify, read its log, and start it again:
+  on etcd-1 systemctl stop etcd
+  cdktf-etcd verify
+  on etcd-1 journalctl -u etcd -n 5
   on etcd-1 systemctl start etcd
-  on etcd-2 reboot -f               # crashes the machine; its member rejoins by itself
-  sed -i s/1h/2h/ cluster.yaml      # changes a setting
-  npx cdktf diff                    # look for "Outdated" near the end
-  npx cdktf deploy                  # restarts no member
-  cdktf-etcd roll                   # replaces the instances one at a time, in a few minutes
-  exit                              # removes the lab
+Crash a machine. Its member rejoins by itself:
+  on etcd-2 reboot -f
+Change a setting, and look for "Outdated" near the end of the plan:
+  sed -i s/1h/2h/ cluster.yaml
+  npx cdktf diff
+The deploy restarts no member. The roll replaces the instances one at a time, in a few minutes:
+  npx cdktf deploy
+  cdktf-etcd roll
+To open a shell on a machine, run \`on etcd-1\` alone. To remove the lab, run:
+  exit
 `;
 
 /** Runs commands in the lab's project, for a visitor. */

@@ -42,20 +42,23 @@ export class AwsTarget implements DeploymentTarget {
     const setup = sessionManager === true ? "" : " (first set aws.sessionManager: true, and deploy)";
     const shells = outputs.members
       .filter(({ name }) => names.includes(name))
-      .map(
-        ({ name, aws }) => `aws ssm start-session --region ${region} --target ${aws?.instanceId} # ${name}`,
-      );
+      .flatMap(({ name, aws }) => [
+        `To see the log of ${name}, open a shell${setup}:`,
+        `  aws ssm start-session --region ${region} --target ${aws?.instanceId}`,
+      ]);
+    const consoles = names.flatMap((name) => [
+      `If ${name} did not start, its console shows why:`,
+      `  ${consoleCommand(outputs, name)}`,
+    ]);
 
     const range = since === undefined ? `--lines=${lastLines}` : `--since=@${Math.floor(+since / 1000)}`;
     const flags = follow ? `${range} --follow` : range;
 
     const commands = [
-      `# To see the log, open a shell${setup}:`,
       ...shells,
-      "# In that shell, run:",
-      `sudo journalctl --unit=etcd --output=cat ${flags}`,
-      "# The console shows why a member did not start:",
-      ...names.map((name) => `${consoleCommand(outputs, name)} # ${name}`),
+      "In that shell, run:",
+      `  sudo journalctl --unit=etcd --output=cat ${flags}`,
+      ...consoles,
     ];
     return { commands };
   }

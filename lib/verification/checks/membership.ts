@@ -1,7 +1,7 @@
 import type { Endpoint } from "../../client";
 import type { ListedMember, MemberFacts, MemberStatus } from "../../client/member-status";
 import { hasDefinition, quotedCommand } from "../../common/advice";
-import { counted, joinAnd } from "../../common/messages";
+import { counted, joinAnd, quoteForShell } from "../../common/messages";
 import { areSameUrls, haveSameAddress } from "../addresses";
 import {
   areInDifferentClusters,
@@ -252,7 +252,7 @@ function uncheckedMembers(members: readonly ListedMember[], facts: readonly Memb
   return [
     warned(
       `${joinAnd(unknown.map(({ name }) => name))} ${is} in the member list, but ${what}`,
-      `Check all members: --endpoints ${urls.join(",")}.`,
+      `Check all members: --endpoints ${urls.map(quoteForShell).join(",")}.`,
     ),
   ];
 }
