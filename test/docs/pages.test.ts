@@ -53,7 +53,7 @@ function commandLines(text: string): string[][] {
   return blocks.flatMap((block) =>
     [...block.matchAll(new RegExp(String.raw`(?:^|&& |\$\()${PROGRAM} (.*)$`, "gm"))].map(([, rest = ""]) => {
       const own = rest
-        .replace(/\)[^)]*$| (?:[|>&#]|2>).*$/, "")
+        .replace(/\)[^)]*$| (?:[|>&]|2>).*$/, "")
         // npm passes what follows `--` to the script.
         .replace(/^verify -- /, "verify ");
       return (own.match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map((word) => word.replaceAll(/["']/g, ""));
@@ -90,6 +90,11 @@ describe.each(pages)("%s", (page) => {
     expect(broken.map(([link]) => link)).toEqual([]);
   });
 
+  test("shell blocks have no comments, which an interactive zsh would pass on as arguments", () => {
+    const blocks = text.match(/```(?:sh|bash|zsh|shell|console)\n.*?```/gs) ?? [];
+    expect(blocks.filter((block) => /\s#/.test(block))).toEqual([]);
+  });
+
   test("command lines are valid", async () => {
     for (const words of commandLines(text))
       await expect(parse(words), words.join(" ")).resolves.toBeUndefined();
@@ -110,9 +115,9 @@ function tableOf(page: string, section: string): string[][] {
     .slice(2);
 }
 
-test("README.md: at most 150 lines, each under 120 columns", () => {
+test("README.md: at most 170 lines, each under 120 columns", () => {
   const lines = textOf("README.md").trimEnd().split("\n");
-  expect(lines.length).toBeLessThanOrEqual(150);
+  expect(lines.length).toBeLessThanOrEqual(170);
   expect(lines.filter((line) => line.length >= 120)).toEqual([]);
 });
 

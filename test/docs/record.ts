@@ -43,7 +43,7 @@ function recordTutorial(folder: string): string[] {
     const up = run("cdktf-etcd up");
     const [, follower] = /^(\S+) .* follower /m.exec(up) ?? assert.fail(up);
     const [, pid] = new RegExp(`${follower}: started as process (\\d+)`).exec(up) ?? assert.fail(up);
-    return [up, run(`kill -9 ${pid} # ${follower}`) + run("cdktf-etcd verify", 1), run("cdktf-etcd up")];
+    return [up, run(`kill -9 ${pid}`) + run("cdktf-etcd verify", 1), run("cdktf-etcd up")];
   } finally {
     run("cdktf-etcd down");
     rmSync(folder, { recursive: true });

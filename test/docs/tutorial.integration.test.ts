@@ -1,4 +1,4 @@
-/** The README and the tutorial, one after the other, in one shell and with the shipped definitions. */
+/** The README and the tutorial, one after the other, pasted into zsh, and with the shipped definitions. */
 import { cpSync, readFileSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -21,11 +21,11 @@ const blockWith = (words: string, page: string): string =>
   page.match(/(?<=```sh\n)[^`]*/g)?.find((block) => block.includes(words)) ??
   expect.fail(`${words} not found`);
 
-/** Runs a block with the folder and the PATH that the last one has left. A comment can name the expected exit code. */
-async function follow(block: string): Promise<string> {
-  const script = `set -e; . "$SESSION"
+/** Pastes a block, with the folder and the PATH that the last one has left. */
+async function follow(block: string, expectedCode = 0): Promise<string> {
+  const script = `. "$SESSION"
     ${block}
-    printf 'cd %q; OLDPWD=%q PATH=%q' "$PWD" "$OLDPWD" "$PATH" >"$SESSION"`;
+    printf 'cd %q; cd %q; PATH=%q' "$OLDPWD" "$PWD" "$PATH" >"$SESSION"`;
   const env = {
     SESSION: join(project.folder, "session.sh"),
     CI: "1",
@@ -35,9 +35,9 @@ async function follow(block: string): Promise<string> {
     ETCDCTL_COMMAND_TIMEOUT: "30s",
   };
 
-  const command = namespace.command(["bash", "-c", script], project.folder);
+  const command = namespace.command([resolve("test/support/paste-into-zsh"), script], project.folder);
   const { code, output } = await project.startProgram(command, { env }).result;
-  expect(code, `${block}\n${output}`).toBe(Number(/# exits with (\d)/.exec(block)?.[1] ?? 0));
+  expect(code, `${block}\n${output}`).toBe(expectedCode);
   return output;
 }
 
@@ -86,7 +86,7 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
     const page = readFileSync("docs/tutorial.md", "utf8");
     let output = "";
     for (const [, language, block = ""] of page.matchAll(/^```(sh|text)\n(.*?)^```$/gms)) {
-      if (language === "sh") output = await follow(block);
+      if (language === "sh") output = await follow(block, block.startsWith("kill ") ? 1 : 0);
       else expect(linesOf(output), output).toEqual(expect.arrayContaining(linesOf(block)));
     }
     const [file = ""] = /cdktf\.out\S+\.json/.exec(page) ?? [];

@@ -21,9 +21,9 @@ export const lastScreen = (output: string): string =>
 export const printed = (command: RegExp, output: string): string =>
   command.exec(output)?.[0].trim() ?? assert.fail(`${command} not found in:\n${output}`);
 
-/** The first line of the README that starts with these words, without its comment. */
+/** The first line of the README that starts with these words. */
 export const readme = (words: string): string =>
-  printed(new RegExp(`^${words}[^#\n]*`, "m"), readFileSync(join(packageRoot(), "README.md"), "utf8"));
+  printed(new RegExp(`^${words}.*`, "m"), readFileSync(join(packageRoot(), "README.md"), "utf8"));
 
 export const DEPLOY = `${readme("npx cdktf deploy")} ${UNATTENDED}`;
 
