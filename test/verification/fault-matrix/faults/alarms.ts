@@ -1,10 +1,13 @@
-import { status, type EndpointStatus } from "../../../../lib/verification";
+import { expect } from "vitest";
+import { status } from "../../../../lib/verification";
 import type { RawMember } from "../../../support/raw-cluster";
 import { post, writeBytes } from "../../support/gateway";
 import type { Fault } from "../fault";
 import { quotaBytes, type FaultSetup } from "../support/setup";
 
-/** Writes until each database reaches this share of its quota, or etcd rejects writes. */
+const CHUNK_BYTES = 2 ** 16;
+
+/** Writes until each database reaches this share of its quota. */
 export async function fill(
   { cluster, tls }: Pick<FaultSetup, "cluster" | "tls">,
   share: number,
@@ -12,13 +15,15 @@ export async function fill(
   const { endpoints } = cluster;
   // A member that does not respond in time would look empty.
   const options = { endpoints, tls, callTimeoutMs: 20_000 };
-  const isBelow = ({ status: row }: EndpointStatus): boolean => (row?.dbSizeBytes ?? 0) < share * quotaBytes;
-  try {
-    for (let round = 0; (await status(options)).some(isBelow); round += 1) {
-      await writeBytes(endpoints[0]!, tls, 2 ** 17, { prefix: `filler/${round}/`, chunkBytes: 2 ** 16 });
-    }
-  } catch (error) {
-    if (!String(error).includes("database space exceeded")) throw error;
+  for (let round = 0; ; round += 1) {
+    const sizes = (await status(options)).map((member) => member.status?.dbSizeBytes ?? 0);
+    const missingBytes = share * quotaBytes - Math.min(...sizes);
+    if (missingBytes <= 0) return;
+    // The reported size lags behind the writes, so each round closes only a part of the gap.
+    await writeBytes(endpoints[0]!, tls, missingBytes / 4, {
+      prefix: `filler/${round}/`,
+      chunkBytes: CHUNK_BYTES,
+    });
   }
 }
 
@@ -63,7 +68,11 @@ export const alarmFaults: readonly Fault[] = [
   {
     title: "the database is full",
     inject: async (setup) => {
-      await fill(setup, 1);
+      // etcd raises the alarm only when it rejects a write.
+      const writes = writeBytes(setup.cluster.endpoints[0]!, setup.tls, 2 * quotaBytes, {
+        chunkBytes: CHUNK_BYTES,
+      });
+      await expect(writes).rejects.toThrow("database space exceeded");
       return {
         expected: [{ check: "no-alarms", reason: /^raised the alarm NOSPACE$/ }],
         allowed: [{ check: "no-alarms", reason: /^raised the alarm NOSPACE$/ }],
