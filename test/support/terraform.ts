@@ -28,6 +28,12 @@ const CONFIG_FILE = "mirror.tfrc";
  */
 const NO_WAITS = { VCR_MODE: "REPLAY_ONLY", VCR_PATH: "/nonexistent" } as const;
 
+/**
+ * By default, the provider sends all its logs, and Terraform parses and drops them. That is a tenth of a plan:
+ * https://developer.hashicorp.com/terraform/plugin/log/managing
+ */
+const NO_LOGS = { TF_LOG_SDK: "off", TF_LOG_PROVIDER_AWS: "off" } as const;
+
 /** Where Terraform runs, e.g. in a network namespace. */
 export interface TerraformPlace {
   /** The complete environment. */
@@ -78,6 +84,7 @@ export class Terraform {
   static async create(place?: TerraformPlace): Promise<Terraform> {
     const folder = temporaryFolder("terraform");
     const env: NodeJS.ProcessEnv = {
+      ...NO_LOGS,
       ...(place?.env ?? process.env),
       ...NO_WAITS,
       CHECKPOINT_DISABLE: "1",
