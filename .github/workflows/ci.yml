@@ -7,23 +7,27 @@ on:
   workflow_call:
     inputs:
       weekly:
-        description: Update the npm packages first, and run the drills too
+        description: Update the npm packages first
         type: boolean
         default: false
+      drills:
+        description: The part of the drills to run instead of CI, such as 1/4
+        type: string
+        default: ""
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.workflow }}-${{ github.ref }}
+  group: ci-${{ github.workflow }}-${{ github.ref }}-${{ inputs.drills }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    # A run takes under 40 minutes. The rest is for an empty cache, and for the second run of a failed file.
-    # The drills take about 90 minutes more.
-    timeout-minutes: ${{ inputs.weekly && 240 || 75 }}
+    # CI takes under 30 minutes. The rest is for an empty cache, and for the second run of a failed file.
+    # A part of the drills takes about an hour, and longer if it has aws/kernel.
+    timeout-minutes: ${{ inputs.drills && 180 || 60 }}
     container:
       # The tests build their machines from the Debian mirror in apt's sources, which Ubuntu does not have.
       image: node:24-bookworm
@@ -53,7 +57,7 @@ jobs:
           path: |
             ~/.cache/cdktf-etcd
             ~/.npm
-          key: ci-${{ hashFiles('package-lock.json', 'test/support/*.ts', 'test/support/vitest/*-setup.ts', 'test/support/lab/image/**', 'test/support/aws/python.ts', 'test/support/python-locks/*.txt') }}
+          key: ci${{ inputs.drills }}-${{ hashFiles('package-lock.json', 'test/support/*.ts', 'test/support/vitest/*-setup.ts', 'test/support/lab/image/**', 'test/support/aws/python.ts', 'test/support/python-locks/*.txt') }}
       - name: Update the npm packages
         if: inputs.weekly
         # .ci/quick-start tests the latest commit. This one is never pushed.
@@ -63,5 +67,8 @@ jobs:
           git --no-pager diff package-lock.json
           git -c user.name=CI -c user.email=ci@example.com commit --allow-empty --all --message "Update the packages"
       - run: .ci/run
-      - run: npm run drills
-        if: inputs.weekly && !cancelled()
+        if: ${{ !inputs.drills }}
+      - run: .ci/install && npm run drills -- --shard "$SHARD"
+        if: inputs.drills
+        env:
+          SHARD: ${{ inputs.drills }}

@@ -15,6 +15,17 @@ jobs:
     with:
       weekly: true
 
+  # On two cores, all drills take about four hours, and GitHub ends a job after six.
+  drills:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1/4, 2/4, 3/4, 4/4]
+    uses: ./.github/workflows/ci.yml
+    with:
+      weekly: true
+      drills: ${{ matrix.shard }}
+
   # A job of its own, so that the tests run even if it fails.
   etcd-releases:
     runs-on: ubuntu-24.04

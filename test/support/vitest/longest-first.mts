@@ -42,14 +42,23 @@ const LONGEST = [
   "test/support/",
 ];
 
+function rank({ moduleId, project }: TestSpecification): number {
+  const file = relative(project.config.root, moduleId);
+  const found = LONGEST.findIndex((start) => file.startsWith(start));
+  return found < 0 ? LONGEST.length : found;
+}
+
 export default class LongestFirst extends BaseSequencer {
+  /** Deals the sorted files out in turn, so that each job of `--shard` gets its share of the slow ones. */
+  override shard(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const { index, count } = this.ctx.config.shard!;
+    // All jobs must agree on the order, so it cannot depend on the times of an earlier run.
+    const sorted = files.toSorted((a, b) => rank(a) - rank(b) || a.moduleId.localeCompare(b.moduleId));
+    return Promise.resolve(sorted.filter((_, position) => position % count === index - 1));
+  }
+
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    const rank = ({ moduleId, project }: TestSpecification): number => {
-      const file = relative(project.config.root, moduleId);
-      const found = LONGEST.findIndex((start) => file.startsWith(start));
-      return found < 0 ? LONGEST.length : found;
-    };
     return sorted.toSorted((a, b) => rank(a) - rank(b));
   }
 }
