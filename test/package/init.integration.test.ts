@@ -1,5 +1,4 @@
 /** Installs the tarball with npm, and runs `init` and the commands that it prints. npm needs its registry. */
-import { existsSync } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
@@ -94,16 +93,4 @@ test("init --target aws: the printed commands install CDKTF and synthesize the s
   await expectCtrlCKeepsState(new CdktfTerminal(project.folder, namespace));
   // Users have this path in their projects, so it must not change.
   expect(await run("cat cdktf.json")).toContain("node node_modules/cdktf-etcd/dist/bin/app.js");
-
-  // In a monorepo, a folder has its own package.json, and the package is installed above it.
-  const printed = await run(
-    "mkdir infra",
-    "cd infra",
-    "echo {} >package.json",
-    "npx cdktf-etcd init --target aws shop",
-  );
-  await run("cd infra", ...commandsUpTo("npx cdktf synth", printed));
-  await run("test -f infra/cdktf.out/stacks/shop-aws/cdk.tf.json");
-  await run("test node_modules/@cdktf/node-pty-prebuilt-multiarch -ef infra/wait-for-terraform");
-  expect(existsSync(join(project.folder, "infra/node_modules")), "a second copy of CDKTF").toBe(false);
 });

@@ -1,5 +1,5 @@
 /** Projects keep templates/wait-for-terraform in a fresh checkout, with each version of npm. npm needs its registry. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { beforeAll, describe, expect, inject, onTestFinished, test } from "vitest";
 import { pack } from "../support/built-package";
@@ -60,6 +60,19 @@ describe.each([10, 11])("npm %i", { timeout: 2 * LONG_MS }, (major) => {
     const printed = await run(project, "npx cdktf-etcd init --target aws");
     await run(project, printed.match(/(?<=^ {2})npm .+/gm)?.join("\n") ?? "false");
     await expectProtectedClone(project);
+  });
+
+  test("a folder of a monorepo: uses the packages above it, with its own wait-for-terraform", async () => {
+    const root = newFolder();
+    const project = join(root, "infra");
+    await run(root, `npm install --prefix . '${tarball}'; mkdir infra; echo {} >infra/package.json`);
+    const printed = await run(project, "npx cdktf-etcd init --target aws shop");
+    const commands: string[] = printed.match(/(?<=^ {2}).+/gm) ?? [];
+    await run(project, commands.slice(0, commands.indexOf("npx cdktf synth") + 1).join("\n"));
+
+    await run(project, "test -f cdktf.out/stacks/shop-aws/cdk.tf.json");
+    await run(root, "test node_modules/@cdktf/node-pty-prebuilt-multiarch -ef infra/wait-for-terraform");
+    expect(existsSync(join(project, "node_modules")), "a second copy of CDKTF").toBe(false);
   });
 
   test("examples/README.md: protects a project that already has cdktf-cli", async () => {

@@ -9,7 +9,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { MEMBER_TLS_FILES } from "../../../lib/cluster/pki-layout";
 import { programs } from "../../../lib/rendering/programs";
-import { failureAdvice } from "../../../lib/terraform/failure-advice";
 import { existingResources, type AwsState } from "../../support/aws/aws-state";
 import {
   boundaryArn,
@@ -42,6 +41,13 @@ afterAll(() => life?.dispose(), STEP_MS);
 
 describe("cluster on AWS", { timeout: STEP_MS }, () => {
   stopAfterFailure();
+
+  test("plan: fails if the certificates are missing", async () => {
+    const { errors } = await life.synthAndPlan();
+    expect(errors).toHaveLength(1);
+    expect(errors[0]).toContain("Certificates of demo not found:\n  pki/demo/client-ca.crt\n");
+    expect(errors[0]).toContain("To create them, run cdktf-etcd pki init. If demo is already deployed, copy");
+  });
 
   test("up: creates the cluster, and fails because it cannot verify it", async () => {
     await life.pki("init");
@@ -158,14 +164,6 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
       expect(errors.join("\n")).toContain("client-ca.crt");
       expect(errors.join("\n")).toContain("peer-ca.crt");
     });
-  });
-
-  test("plan -destroy: fails if the data is protected", async () => {
-    await life.define({ aws: { terminationProtection: false } });
-    const { errors } = await life.synthAndPlan("-destroy");
-    expect(failureAdvice(errors.join("\n"))).toContain(
-      "nothing was destroyed, because aws.preventDestroy protects the data volumes",
-    );
   });
 
   test("down --delete-backups: deletes nothing until a deploy has lifted the bucket's protection", async () => {

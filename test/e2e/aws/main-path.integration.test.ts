@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { parse, parseDocument } from "yaml";
 import type { ClusterDefinition } from "../../../lib/cluster/definition";
+import { failureAdvice } from "../../../lib/terraform/failure-advice";
 import { existingResources } from "../../support/aws/aws-state";
 import {
   DEPLOY,
@@ -188,7 +189,9 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
 
   test("cdktf destroy: is refused, and deletes nothing", async () => {
     const before = await lab.project.readBack();
-    expect(await terminal.fails(DESTROY)).toContain("prevent_destroy");
+    const output = await terminal.fails(DESTROY);
+    expect(output).toContain("prevent_destroy");
+    expect(failureAdvice(output)).toContain("aws.preventDestroy protects the data volumes");
     // The members write to the bucket.
     expect({ ...(await lab.project.readBack()), buckets: [] }).toEqual({ ...before, buckets: [] });
   });

@@ -42,7 +42,7 @@ const define = (aws: object, more: object = {}): Promise<void> =>
   project.write("cluster.yaml", JSON.stringify({ name: "demo", target: "aws", tls: false, aws, ...more }));
 
 describe("plan", { timeout: HANG_MS }, () => {
-  const { server, peer, clientCa } = pkiLayout({ name: "demo", target: "aws" });
+  const { server, peer } = pkiLayout({ name: "demo", target: "aws" });
   const file = (path: string): string => join(project.folder, path);
 
   test("up --dry-run: shows the plan in a new folder, and creates neither certificates nor resources", async () => {
@@ -51,13 +51,6 @@ describe("plan", { timeout: HANG_MS }, () => {
     expect(output).toMatch(/would create 12 certificates in pki\/demo[^]*Plan: \d+ to add/);
     expect(existsSync(file("pki"))).toBe(false);
     expect(existingResources(await project.readBack())).toEqual({});
-  });
-
-  test("fails if the certificates are missing", async () => {
-    const { errors } = await plan();
-    expect(errors).toHaveLength(1);
-    expect(errors[0]).toContain(`Certificates of demo not found:\n  ${clientCa.certFile}\n`);
-    expect(errors[0]).toContain("To create them, run cdktf-etcd pki init. If demo is already deployed, copy");
   });
 
   test("reports all problems with the certificates", async () => {
