@@ -224,6 +224,7 @@ describe("certificates", () => {
     const { code, stdout } = await status("--cert", certFile, "--key", keyFile);
     expect(code).toBe(EXIT.unhealthy);
     expect(stdout).toContain("certificate");
+    expect((await status("--cacert", etcd.secrets!.peerAuthority.caFile)).code).toBe(EXIT.unhealthy);
   });
 
   test("that expire soon cause a warning", async () => {

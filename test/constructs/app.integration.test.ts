@@ -18,16 +18,6 @@ beforeEach(async () => {
 afterEach(() => project.remove());
 
 describe("bin/app.ts", () => {
-  test.each([
-    ["demo-aws", DEFINITION],
-    ["demo-local", LOCAL],
-  ])("synthesizes only the stack of the definition: %s", async (stack, definition) => {
-    await project.write("cluster.yaml", definition);
-    const { exitCode, stderr } = await project.run("bin/app.ts");
-    expect(exitCode, stderr).toBe(0);
-    expect(await project.stacks()).toEqual([stack]);
-  });
-
   // The metrics port adds one security group rule, and its URL for each member.
   test.each([
     ["without its metrics port", 4154, 88, / +metricsPort:.*\n/],
@@ -35,7 +25,9 @@ describe("bin/app.ts", () => {
   ])("a typical cluster %s: at most %i lines and %i resources", async (_, lines, resources, omitted) => {
     await project.write("cluster.yaml", stringify(TYPICAL).replace(omitted, ""));
     await project.run("bin/cdktf-etcd.ts", ["pki", "init"]);
-    await project.run("bin/app.ts");
+    const { exitCode, stderr } = await project.run("bin/app.ts");
+    expect(exitCode, stderr).toBe(0);
+    expect(await project.stacks()).toEqual(["demo-aws"]);
     const text = await project.stackText("demo-aws");
     const { resource } = JSON.parse(text) as { resource: Record<string, object> };
     expect(text.split("\n").length).toBeLessThanOrEqual(lines);
@@ -93,16 +85,9 @@ describe("loaded packages", () => {
   test("local: not the AWS provider", async () => {
     await project.write("cluster.yaml", LOCAL);
     const { loaded } = await project.runNode([join(build, "bin", "app.js")]);
+    expect(await project.stacks()).toEqual(["demo-local"]);
     expect(packagesOf(loaded)).toContain("cdktf");
     for (const name of [PROVIDER, "handlebars", "etcd3", "tar"])
-      expect(packagesOf(loaded)).not.toContain(name);
-  });
-
-  test("verify: etcd3, but not CDKTF and zod", async () => {
-    const args = ["verify", "--endpoints", "http://127.0.0.1:1"];
-    const { loaded } = await project.runNode([join(build, "bin", "cdktf-etcd.js"), ...args]);
-    expect(packagesOf(loaded)).toContain("etcd3");
-    for (const name of ["cdktf", "constructs", PROVIDER, "zod", "yaml"])
       expect(packagesOf(loaded)).not.toContain(name);
   });
 });

@@ -29,6 +29,8 @@ beforeAll(async () => {
     module: "node16",
     strict: true,
     exactOptionalPropertyTypes: true,
+    // package.integration.test.ts checks our declaration files.
+    skipLibCheck: true,
     types: ["node"],
   };
   await writeFile(join(project, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));

@@ -18,27 +18,32 @@ usePackage();
 const packageOf = (file: string): string | undefined =>
   /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file)?.[1];
 
-const verifyArgs = (): string[] => ["verify", "--endpoints", cluster.endpoints.join(",")];
-
-test("package: the CLI can verify a cluster", async () => {
-  const { stdout } = await mustEnd(process.execPath, [CLI, ...verifyArgs(), "--output", "json"], project);
-  expect(JSON.parse(stdout)).toMatchObject({ verdict: "healthy" });
-});
-
-test("package: verify --endpoints does not load code for definitions or downloads", async () => {
+test("package: verify --endpoints works, and does not load code for definitions or downloads", async () => {
   const list = join(project, "list.cjs");
   await writeFile(
     list,
     'process.on("exit", () => process.stderr.write(Object.keys(require.cache).join("\\n")));\n',
   );
-  const { stderr } = await mustEnd(process.execPath, ["--require", list, CLI, ...verifyArgs()], project);
+  const verify = [CLI, "verify", "--endpoints", cluster.endpoints.join(","), "--output", "json"];
+  const { stdout, stderr } = await mustEnd(process.execPath, ["--require", list, ...verify], project);
+  expect(JSON.parse(stdout)).toMatchObject({ verdict: "healthy" });
   const loaded = stderr
     .split("\n")
     .map(packageOf)
     .filter((name) => name !== undefined);
   expect(loaded).toContain("@grpc/grpc-js");
+  expect(loaded).toContain("etcd3");
   expect(stderr).toContain("dist/lib/common/advice.js");
-  for (const name of ["zod", "yaml", "cdktf", "handlebars", "execa", "undici"])
+  for (const name of [
+    "zod",
+    "yaml",
+    "cdktf",
+    "constructs",
+    "@cdktf/provider-aws",
+    "handlebars",
+    "execa",
+    "undici",
+  ])
     expect(loaded).not.toContain(name);
 });
 
@@ -165,7 +170,8 @@ test("package: the types omit internal members, and are complete without them", 
      console.log(member.volume, member.pendingChanges);\n`,
   );
 
-  const args = [TSC, "--noEmit", "--strict", "--module", "node16", "--types", "node", "internal.ts"];
+  const strict = ["--strict", "--exactOptionalPropertyTypes"];
+  const args = [TSC, "--noEmit", ...strict, "--module", "node16", "--types", "node", "internal.ts"];
   const { stdout } = await runProgram(process.execPath, args, { cwd: project });
 
   expect(stdout.match(/^\S+: error .*/gm)).toEqual(

@@ -18,12 +18,8 @@ afterEach(() => rm(folder, { recursive: true }));
 const run = (...args: readonly string[]) =>
   runProgram(process.execPath, [resolve("bin/run.js"), join(folder, "main.ts"), ...args]);
 
-test("run.js: runs a TypeScript program with its arguments", async () => {
+test("run.js: passes its arguments, and rebuilds if an imported file has changed", async () => {
   expect((await run("a", "--b")).stdout).toBe("first [ 'a', '--b' ]");
-});
-
-test("run.js: rebuilds if a file or an imported file has changed", async () => {
-  await run();
   await writeFile(join(folder, "word.ts"), 'export const word: string = "second, and longer";\n');
   expect((await run()).stdout).toContain("second");
 });

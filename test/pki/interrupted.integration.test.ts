@@ -63,15 +63,3 @@ test("pki init: removes temporary files of killed runs", async () => {
   const left = Object.keys(project.contents()).filter((name) => name.endsWith(".part"));
   expect(left).toEqual([]);
 });
-
-test("pki init: concurrent runs create one CA and matching certificates", async () => {
-  const project = PkiProject.create();
-  const runs = await Promise.all(Array.from({ length: 4 }, () => project.ensure()));
-  for (const ca of ["client-ca", "peer-ca"]) {
-    const file = `pki/demo.local/${ca}.crt`;
-    expect(runs.flat().filter(({ kind, certFile }) => kind === "created" && certFile === file)).toHaveLength(
-      1,
-    );
-  }
-  expect(project.issues()).toEqual([]);
-});

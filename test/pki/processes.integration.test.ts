@@ -40,8 +40,10 @@ test("pki init: concurrent processes create one CA and matching certificates", a
   project.write("cluster.yaml", "name: demo\ntarget: local\nmembers: 1\n");
   const results = await Promise.all(Array.from({ length: 3 }, () => pki(project, ["init"])));
   for (const { code, output } of results) expect(code, output).toBe(EXIT.ok);
-  const makers = results.filter(({ stdout }) => stdout.includes("created pki/demo.local/client-ca.crt"));
-  expect(makers).toHaveLength(1);
+  for (const ca of ["client-ca", "peer-ca"]) {
+    const makers = results.filter(({ stdout }) => stdout.includes(`created pki/demo.local/${ca}.crt`));
+    expect(makers).toHaveLength(1);
+  }
   expect(project.issues(CLUSTER)).toEqual([]);
 });
 

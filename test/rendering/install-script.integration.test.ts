@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { readdir, writeFile } from "node:fs/promises";
+import { readdir, rm, writeFile } from "node:fs/promises";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -9,6 +9,7 @@ import { renderTemplate } from "../../lib/rendering/template";
 import { aws, REGION } from "../support/definitions";
 import { defaultEtcd, type TestEtcd } from "../support/etcd";
 import { isRoot, PrivateMachine } from "../support/private-machine";
+import { temporaryFolder } from "../support/temporary-folder";
 import { SLOW_MS } from "../support/timeouts";
 import { packRelease } from "./support/release-tarball";
 
@@ -34,17 +35,21 @@ describe.skipIf(!isRoot)("etcd-install", () => {
   let server: Server;
   let requests: { url: string; firstByte: number }[];
   let answers: Answer[];
+  let release: Buffer;
   let tarball: Buffer;
 
   beforeAll(async () => {
     etcd = await defaultEtcd();
+    const folder = temporaryFolder("install-script");
+    release = (await packRelease(etcd, folder)).content;
+    await rm(folder, { recursive: true });
   }, SLOW_MS);
 
   beforeEach(async () => {
     machine = await PrivateMachine.create();
     requests = [];
     answers = [];
-    tarball = (await packRelease(etcd, machine.folder)).content;
+    tarball = release;
     server = createServer((request, response) => {
       const firstByte = Number(/^bytes=(\d+)-/.exec(request.headers.range ?? "")?.[1] ?? 0);
       requests.push({ url: request.url ?? "", firstByte });

@@ -28,7 +28,6 @@ type Moment = "spawn" | RegExp;
 
 interface Status {
   readonly version: string;
-  readonly dbSizeQuota?: number;
   readonly downgradeInfo?: { readonly enabled?: boolean };
 }
 

@@ -22,6 +22,12 @@ describe("up", { timeout: LONG_MS }, () => {
     ],
   ])("%s: no acknowledged write is lost", (_title, definition) => cluster.change(definition));
 
+  test("backup list: has the backup that up took before the upgrade", async () => {
+    const { project, output } = cluster;
+    const [, name] = /saved (before-upgrade_\S+\.db\.gz)/.exec(output) ?? expect.fail(output);
+    expect(await project.succeeds("backup", "list", "--output", "json")).toContain(`"${name}"`);
+  });
+
   test("roll: starts a member again that fails meanwhile", async () => {
     const { project } = cluster;
     const rolling = project.start(["roll", "--all"]);

@@ -150,19 +150,30 @@ describe("a local cluster", { timeout: SLOW_MS }, () => {
   test("up: names a changed setting, and restarts the members with it", async () => {
     const tls = { tlsMaxVersion: "TLS1.2" } as const;
     await project.define({
-      etcd: { settings: { heartbeatInterval: 120, electionTimeout: 1200, ...tls, logLevel: "warn" } },
+      etcd: {
+        settings: {
+          heartbeatInterval: 120,
+          electionTimeout: 1200,
+          ...tls,
+          quotaBackendBytes: "64MiB",
+          logLevel: "warn",
+        },
+      },
     });
     const changes = async (): Promise<string> =>
       (await project.run(["up", "--dry-run"])).stdout.replaceAll(/\s+/g, " ");
     const before = await changes();
     expect(before).toMatch(/tlsMaxVersion \w+ → TLS1\.2/);
     expect(before).toContain("logLevel info → warn");
+    for (const member of MEMBERS) expect(before).toContain(`${member}: restart`);
     await up();
     expect(await changes()).toContain("no changes");
     for (const pid of Object.values(project.pids()))
       expect(readFileSync(`/proc/${pid}/environ`, "utf8").split("\0")).toContain(
         "ETCD_HEARTBEAT_INTERVAL=120",
       );
+    const { stdout } = await project.etcdctl(["endpoint", "status", "-w", "json"]);
+    expect(JSON.parse(stdout)).toMatchObject(MEMBERS.map(() => ({ Status: { dbSizeQuota: 64 * 2 ** 20 } })));
   });
 
   test("down --delete-data: deletes the data, but not the certificates", async () => {

@@ -41,15 +41,18 @@ describe("a local cluster with the user's own certificates", () => {
 
   test("up and verify: use the certificates in the definition", async () => {
     expect(up.code, up.output).toBe(0);
-    const { stdout } = await project.run(["status"]);
-    expect(stdout).toContain(`https://127.0.0.1:${project.firstPort}`);
-    const verify = await project.run(["verify", "--wait", "30s"]);
+    const verify = await project.run(["verify", "--wait", "30s", "--output", "json"]);
     expect(verify.code, verify.output).toBe(0);
+    // Each member has a client port and a peer port.
+    expect(verify.stdout.match(/rejects plain text, missing certificates and unknown CAs/g)).toHaveLength(6);
   });
 
   test("verify: does not use an IP address as the TLS server name, which Node 26 rejects", async () => {
     // Treats the warning DEP0123 as an error, like Node 26.
-    const { code, stderr } = await project.run(["status"], { env: { NODE_OPTIONS: "--throw-deprecation" } });
+    const { code, stdout, stderr } = await project.run(["status"], {
+      env: { NODE_OPTIONS: "--throw-deprecation" },
+    });
+    expect(stdout).toContain(`https://127.0.0.1:${project.firstPort}`);
     expect(stderr).toBe("");
     expect(code).toBe(0);
   });
@@ -61,19 +64,5 @@ describe("a local cluster with the user's own certificates", () => {
     expect((await project.run(["etcdctl", "no-such-command"])).code).toBe(1);
     const { stdout } = await project.run(["connect", "--output", "json"]);
     expect(JSON.parse(stdout)).toMatchObject({ tls: { caFile: clients.caFile, ...operator } });
-  });
-
-  test("rejects certificates of another CA and plain HTTP", async () => {
-    const foreign = await TestAuthority.create(join(project.folder, "foreign"));
-    const { certFile, keyFile } = await foreign.issue("stranger");
-    const plainHttp = project.endpoints().join(",").replaceAll("https:", "http:");
-    for (const options of [
-      ["--cert", certFile, "--key", keyFile],
-      ["--cacert", foreign.caFile],
-      ["--endpoints", plainHttp],
-    ]) {
-      const verify = await project.run(["verify", ...options]);
-      expect(verify.code, verify.output).toBe(1);
-    }
   });
 });

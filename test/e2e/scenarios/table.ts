@@ -33,27 +33,6 @@ const fill = (bed: Testbed, megabytes: number): Promise<string> =>
 
 export const EDITS: readonly Scenario[] = [
   {
-    title: "up: changes nothing if the definition is the same",
-    on: { local: "integration" },
-    from: THREE,
-    async run(bed) {
-      const output = await bed.changesNothing(() => bed.converges());
-      expect(output).toMatch(/^no changes\.?$/im);
-      for (const steps of [MOVED, "for production"]) expect(output).not.toContain(steps);
-    },
-  },
-  {
-    title: "up: changes a setting",
-    on: { local: "drills" },
-    from: THREE,
-    async run(bed) {
-      await bed.edit({ settings: { quotaBackendBytes: "64MiB" } });
-      expect(await bed.steps()).toEqual(stepsFor(bed, "restart", "a", "b", "c"));
-      await bed.converges();
-      for (const { dbSizeQuota } of await bed.statuses()) expect(dbSizeQuota).toBe(64 * 2 ** 20);
-    },
-  },
-  {
     title: "up: changes 1 → 3 members",
     on: { local: "drills" },
     from: ONE,
@@ -64,34 +43,17 @@ export const EDITS: readonly Scenario[] = [
     },
   },
   {
-    title: "up: changes 3 → 1 members",
-    on: { local: "drills" },
-    from: THREE,
-    async run(bed) {
-      await bed.edit(ONE);
-      expect(await bed.steps()).toEqual(stepsFor(bed, "remove", "b", "c"));
-      expect(await bed.converges()).toContain(MOVED);
-    },
-  },
-  {
-    title: "up: gives a member a new name",
+    title: "up: changes nothing without an edit, and gives a member a new name",
     on: { local: "integration" },
     from: THREE,
     async run(bed) {
+      const { output } = await bed.changesNothing(() => bed.succeeds(bed.up));
+      expect(output).toMatch(/^no changes\.?$/im);
+      for (const steps of [MOVED, "for production"]) expect(output).not.toContain(steps);
+
       await bed.edit({ members: ["a", "b", "c2"] });
       expect(await bed.steps()).toEqual([...stepsFor(bed, "add", "c2"), ...stepsFor(bed, "remove", "c")]);
       expect(await bed.converges()).toContain(MOVED);
-    },
-  },
-  {
-    title: "up: takes a backup before an upgrade, which `backup` lists",
-    on: { local: "integration" },
-    from: { ...ONE, release: "3.5" },
-    async run(bed) {
-      await bed.edit({ release: "3.6" });
-      const output = await bed.converges();
-      const [, name] = /saved (before-upgrade_\S+\.db\.gz)/.exec(output) ?? expect.fail(output);
-      expect(await bed.backups()).toContain(name);
     },
   },
 ];
@@ -147,6 +109,7 @@ export const REFUSALS: readonly Scenario[] = [
     async run(bed) {
       await bed.edit({ members: ["a", "b"], settings: { snapshotCount: 5000 } });
       const output = await bed.converges();
+      expect(output).toContain(MOVED);
       expect(output).toMatch(/warning: \S+ has 2 members/);
       expect(output).not.toContain("the cluster is down");
 
@@ -273,6 +236,7 @@ export const REPAIRS: readonly Scenario[] = [
     from: THREE,
     async run(bed) {
       await bed.edit(ONE);
+      expect(await bed.steps()).toEqual(stepsFor(bed, "remove", "b", "c"));
       await bed.interrupt(bed.up, "SIGINT", /(removed from the member list[^]*){2}/);
       await bed.succeeds(["down", "--yes"]);
       await bed.converges();

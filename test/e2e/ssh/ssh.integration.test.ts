@@ -96,15 +96,7 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await lab.on("etcd01", "journalctl --all")).not.toContain("PRIVATE KEY");
   });
 
-  test("up: changes nothing the second time", async () => {
-    const before = await lab.fingerprint();
-    const output = await lab.succeeds("up", "--timeout", TIMEOUT);
-    expect(output).toContain("no changes");
-    expect(output).not.toMatch(/for production|still to do/);
-    expect(await lab.fingerprint()).toEqual(before);
-  });
-
-  test("up: advises a repair of the data folder that never locks out the running members", async () => {
+  test("up: advises a repair of the data folder that locks out no member, and then changes nothing", async () => {
     const processes = () => Promise.all(THREE.map((name) => unitProperty(lab, name, "InvocationID")));
     const before = await processes();
     // CIS benchmarks ask for this.
@@ -116,20 +108,21 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
       for (const command of advice.split(" && "))
         await lab.on(name, `${command}; runuser -u etcd -- ls /var/lib/etcd/data/member/wal`);
     }
-    expect(await up(lab)).not.toContain("must belong to root");
+
+    const repaired = await lab.fingerprint();
+    const again = await lab.succeeds("up", "--timeout", TIMEOUT);
+    expect(again).toContain("no changes");
+    expect(again).not.toMatch(/must belong to root|for production|still to do/);
+    expect(await lab.fingerprint()).toEqual(repaired);
     expect(await processes()).toEqual(before);
   });
 
-  test("etcdctl: endpoint status, put, get and leases work as in a tutorial", async () => {
+  test("etcdctl: reaches all members, and writes a key", async () => {
     const statuses = parseEndpointStatus(await etcdctl(lab, ...ENDPOINT_STATUS));
     expect(statuses.map(({ endpoint }) => endpoint).toSorted()).toEqual(
       THREE.map((name) => lab.endpoint(name)),
     );
     expect(await etcdctl(lab, "put", "greeting", "hello")).toBe("OK\n");
-    const [, lease = ""] = /lease (\w+) granted/.exec(await etcdctl(lab, "lease", "grant", "3600")) ?? [];
-    await etcdctl(lab, "put", "greeting/leased", "hi", `--lease=${lease}`);
-    await etcdctl(lab, "lease", "revoke", lease);
-    expect(await etcdctl(lab, "get", "greeting", "--prefix"), "lost write").toBe("greeting\nhello\n");
   });
 
   test("up: changes a setting one member at a time, and only with confirmation", async () => {

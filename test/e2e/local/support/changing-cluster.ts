@@ -13,6 +13,9 @@ export interface Definition extends ProjectOptions {
 
 /** A local cluster with authentication, which is changed while an application writes. */
 export class ChangingCluster {
+  /** The output of all changes so far. */
+  output = "";
+
   private constructor(
     readonly project: CliProject,
     private readonly load: WriteLoad,
@@ -44,7 +47,7 @@ export class ChangingCluster {
     await killed.result;
 
     await define(project, afterKill);
-    await project.succeeds("up");
+    this.output += killed.output() + (await project.succeeds("up"));
     expect(Object.keys(project.pids())).toHaveLength(afterKill.members);
     expect(await project.succeeds("up", "--dry-run")).toContain("no changes");
     this.load.setEndpoints(project.endpoints(afterKill.members));
