@@ -31,7 +31,7 @@ const fill = (bed: Testbed, megabytes: number): Promise<string> =>
   bed.shell(`head -c 1000000 /dev/zero | tr '\\0' x >value
              for key in $(seq ${megabytes}); do etcdctl put "large/$key" <value; done`);
 
-export const EDITS: readonly Scenario[] = [
+const EDITS: readonly Scenario[] = [
   {
     title: "up: changes 1 → 3 members",
     on: { local: "drills" },
@@ -58,7 +58,7 @@ export const EDITS: readonly Scenario[] = [
   },
 ];
 
-export const REFUSALS: readonly Scenario[] = [
+const REFUSALS: readonly Scenario[] = [
   {
     title: "up: refuses a quota below the size of the database",
     on: { local: "integration", ssh: ["three members", 4] },
@@ -219,7 +219,7 @@ const replacedMember = (title: string, fault: (bed: Testbed) => Promise<void>): 
   },
 });
 
-export const REPAIRS: readonly Scenario[] = [
+const REPAIRS: readonly Scenario[] = [
   { ...undoneEdit("3 → 5 members", THREE.members, ["a", "b", "c", "d", "e"]), on: { local: "drills" } },
   {
     ...undoneEdit("a new name for the only member", ["a"], ["a2"]),

@@ -1,9 +1,9 @@
-/** The key `auth`, on the local target. */
+/** The rows that CI runs on the local target. */
 import { describe } from "vitest";
 import { localDriver } from "../../support/drivers/local";
-import { AUTHENTICATION } from "./authentication";
 import { rowsOn, testScenarios } from "./scenario";
+import { SCENARIOS } from "./table";
 
 describe("local target", () => {
-  testScenarios(rowsOn("local", "integration", AUTHENTICATION), localDriver);
+  testScenarios(rowsOn("local", "integration", SCENARIOS), localDriver);
 });

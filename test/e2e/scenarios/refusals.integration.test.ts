@@ -1,9 +1,0 @@
-/** Commands that must change nothing, on the local target. The parts of the table run in parallel. */
-import { describe } from "vitest";
-import { localDriver } from "../../support/drivers/local";
-import { rowsOn, testScenarios } from "./scenario";
-import { REFUSALS } from "./table";
-
-describe("local target", () => {
-  testScenarios(rowsOn("local", "integration", REFUSALS), localDriver);
-});
