@@ -1,4 +1,4 @@
-import { chmodSync, copyFileSync, existsSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient, pause, settle } from "../../lib/client";
@@ -202,25 +202,3 @@ test(
     expect(await project.run(`backup drill ${firstUndo}`)).toContain("2 keys");
   },
 );
-
-const PLANTED = "20200101T000000Z_r999999999999999_k1_v3.6.17_etcd-2.db.gz";
-
-test("restore: a planted name hides neither later backups nor the undo", { timeout: LONG_MS }, async () => {
-  const project = await BackupProject.create({ members: 1 });
-  await project.run("up");
-  await project.etcdctl("put /app/first 1");
-  copyFileSync(project.pathOf(await project.take()), project.pathOf(PLANTED));
-
-  const { output } = await project.restore();
-  await project.etcdctl("put /app/later 1");
-  const later = await project.take();
-  const list = await project.run("backup");
-  expect(list).toContain(later);
-  expect(list).toContain(PLANTED);
-  expect(output).toMatch(new RegExp(`warning: .*${PLANTED}`));
-
-  const { undo } = await project.restore(`--from ${project.pathOf(PLANTED)} --start-over`);
-  expect(await project.keys()).toEqual(["/app/first"]);
-  await project.restore(undo);
-  expect(await project.keys()).toEqual(["/app/first", "/app/later"]);
-});

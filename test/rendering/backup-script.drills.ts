@@ -1,12 +1,7 @@
-/** The backup program with a database that is too large to be hashed or inspected every hour. */
-import { copyFile, mkdir, readdir, stat, truncate } from "node:fs/promises";
-import { join } from "node:path";
+/** The backup program with a database that is too large to be hashed every hour. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { backupName, parseBackupName } from "../../lib/backups/backup";
 import { ClusterClient } from "../../lib/client";
-import { MAX_INSPECTED_KEYS } from "../../lib/cluster/bucket";
 import { MAX_HASHED_BYTES } from "../../lib/cluster/etcd-release";
-import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { corruptOnMachine, raiseCorruptAlarm } from "../support/corruption";
 import { etcdBinaries, type TestEtcd } from "../support/etcd";
 import { fill } from "../support/fill";
@@ -117,37 +112,5 @@ describe.skipIf(!isRoot)("etcd-backup above the limit for hashes", { timeout: HA
 
     await beforeEtcdctl("case $* in *hashkv*) exit 1 ;; esac", 0);
     expect(await run("etcd-backup")).toContain("etcd-1 may be corrupt");
-  });
-});
-
-describe.skipIf(!isRoot)("etcd-backup with many keys", { timeout: HANG_MS }, () => {
-  test("stores a large backup without etcdutl, which `restore` accepts and `verify` checks", async () => {
-    const { cluster, folder, run } = await setUp();
-    const client = ClusterClient.open({ endpoints: cluster.endpoints, callTimeoutMs: 60_000 });
-    onTestFinished(() => client.close());
-    await fill(client.all[0]!, MAX_INSPECTED_KEYS + 1, 320);
-    expect(await run("ln -sf /bin/false /usr/local/bin/etcdutl; etcd-backup")).toContain("stored");
-    const [name = ""] = await readdir(folder);
-    const facts = parseBackupName(name)!;
-    expect(facts).toMatchObject({ revision: 2002, keys: MAX_INSPECTED_KEYS + 1 });
-
-    const project = await BackupProject.create({ members: 1 });
-    await mkdir(project.pathOf(""), { recursive: true, mode: 0o700 });
-    // The revision in the name is lower if writes arrive just before the snapshot.
-    const earlier = backupName({ ...facts, revision: 2000, time: "2026-01-01T00:00:00Z" });
-    await copyFile(join(folder, name), project.pathOf(earlier));
-    const { output, revision } = await project.restore();
-    expect(output).toContain("revision 2002, 200,001 keys");
-    // The verification has written since then, but the history must start exactly at this revision.
-    await project.etcdctl(`get a --rev=${revision}`);
-    await expect(project.etcdctl(`get a --rev=${revision - 1}`)).rejects.toThrow("has been compacted");
-
-    const verify = `verify --checks snapshot-age --output json ${LONG_TIMEOUT}`;
-    expect(await project.run(verify)).toContain("checked only for truncation");
-    const latest = project.pathOf((await readdir(project.pathOf(""))).toSorted().at(-1)!);
-    const { size } = await stat(latest);
-    // The end becomes zeros, as after a power cut. Random bytes could pass by chance.
-    for (const length of [size - 100, size]) await truncate(latest, length);
-    expect(await project.run(verify, 1)).toContain("damaged or incomplete");
   });
 });

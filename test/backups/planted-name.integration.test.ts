@@ -1,10 +1,32 @@
 import { execFileSync } from "node:child_process";
-import { renameSync } from "node:fs";
+import { copyFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readEnvFile } from "../../lib/rendering/parse-env-file";
 import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
 import { LONG_MS } from "../support/timeouts";
+
+const PLANTED = "20200101T000000Z_r999999999999999_k1_v3.6.17_etcd-2.db.gz";
+
+test("restore: a planted name hides neither later backups nor the undo", { timeout: LONG_MS }, async () => {
+  const project = await BackupProject.create({ members: 1 });
+  await project.run("up");
+  await project.etcdctl("put /app/first 1");
+  copyFileSync(project.pathOf(await project.take()), project.pathOf(PLANTED));
+
+  const { output } = await project.restore();
+  await project.etcdctl("put /app/later 1");
+  const later = await project.take();
+  const list = await project.run("backup");
+  expect(list).toContain(later);
+  expect(list).toContain(PLANTED);
+  expect(output).toMatch(new RegExp(`warning: .*${PLANTED}`));
+
+  const { undo } = await project.restore(`--from ${project.pathOf(PLANTED)} --start-over`);
+  expect(await project.keys()).toEqual(["/app/first"]);
+  await project.restore(undo);
+  expect(await project.keys()).toEqual(["/app/first", "/app/later"]);
+});
 
 /** A stopped cluster with a backup, whose member has raised the revision in its database. */
 async function withForgedDatabase(bump: number) {
