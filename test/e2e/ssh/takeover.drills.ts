@@ -63,14 +63,16 @@ systemctl enable --now etcd
 `;
 
 let lab: SshLab;
+let shell: string;
 /** What the reader has typed so far. */
 let variables: string;
 
-function useMachines(names: readonly string[], typed: string): void {
+function useMachines(names: readonly string[], typed: string, usedShell = "zsh"): void {
   stopAfterFailure();
   beforeAll(async () => {
     lab = await SshLab.create(names);
     variables = typed;
+    shell = usedShell;
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 }
@@ -80,7 +82,7 @@ const plain = (name: string): string => `http://${lab.address(name)}:2379`;
 /** Runs commands of the page, and answers their question. @returns their output */
 async function attempt(commands: string): Promise<string> {
   await lab.write("step.sh", `cdktf-etcd() { "${CLI.join('" "')}" "$@"; }\n${variables}\n${commands}`);
-  const words = ["bash", "-e", "step.sh"];
+  const words = [shell, "-e", "step.sh"];
   const answer = { [SWITCH]: CLUSTER_NAME, [BACK]: "yes" }[commands];
   const output = answer
     ? await answerPrompt(lab, words, /type the cluster's name|\[y\/N\]/, answer)
@@ -100,7 +102,7 @@ async function follow(...steps: readonly string[]): Promise<string> {
 
 /** Runs the etcdctl of the old cluster, until it succeeds. */
 const old = (words: string, api = 3): Promise<string> =>
-  follow(`until ssh "\${hosts%% *}" "ETCDCTL_API=${api} $etcdctl ${words}" 2>/dev/null; do sleep 0.2; done`);
+  follow(`until on_first "ETCDCTL_API=${api} $etcdctl ${words}" 2>/dev/null; do sleep 0.2; done`);
 
 async function startLoad(hasTls = false): Promise<WriteLoad> {
   const load = new WriteLoad({
@@ -264,7 +266,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
 });
 
 describe("the package etcd-server", OPTIONS, () => {
-  useMachines(["etcd01"], `${VARIABLES}${DEBIAN}hosts=\${hosts%% *}\n`);
+  useMachines(["etcd01"], `${VARIABLES}${DEBIAN}hosts=("\${hosts[0]}")\n`, "bash");
 
   test("the page: takes over its data, and leads back to it after the purge", async () => {
     const source = sourceForSuite(await readAptSources(), await distributionCodename(), SUITE)!;
