@@ -28,7 +28,9 @@ export function parseEndpoints(cluster: {
   readonly expectation?: { readonly members: readonly { name: string; endpoint: string }[] } | undefined;
   readonly connectTo?: ((endpoint: string) => Address | undefined) | undefined;
 }): Endpoint[] {
-  if (cluster.expectation === undefined && !Array.isArray(cluster.endpoints)) {
+  const isList =
+    Array.isArray(cluster.endpoints) && cluster.endpoints.every((url) => typeof url === "string");
+  if (cluster.expectation === undefined && !isList) {
     throw new UsageError("endpoints must be a list of URLs", {
       remedy: 'For example, pass `endpoints: ["https://10.0.0.1:2379", "https://10.0.0.2:2379"]`.',
     });

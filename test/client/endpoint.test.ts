@@ -54,8 +54,8 @@ describe("parseEndpoints", () => {
 
   test("requires either endpoints or an expectation", () => {
     expect(() => parseEndpoints({ endpoints: [] })).toThrow(UsageError);
-    expect(() => parseEndpoints({})).toThrow("endpoints must be a list of URLs");
-    expect(() => parseEndpoints({ endpoints: "h:1" as never })).toThrow("endpoints must be a list of URLs");
+    for (const endpoints of [undefined, "h:1", [undefined]])
+      expect(() => parseEndpoints({ endpoints } as never)).toThrow("endpoints must be a list of URLs");
     expect(() => parseEndpoints({ endpoints: ["h:1"], expectation: { members: [] } })).toThrow(UsageError);
   });
 
