@@ -57,7 +57,7 @@ jobs:
           path: |
             ~/.cache/cdktf-etcd
             ~/.npm
-          key: ci${{ inputs.drills }}-${{ hashFiles('package-lock.json', 'test/support/*.ts', 'test/support/vitest/*-setup.ts', 'test/support/lab/image/**', 'test/support/aws/python.ts', 'test/support/python-locks/*.txt') }}
+          key: ci-${{ hashFiles('package-lock.json', 'test/support/*.ts', 'test/support/vitest/*-setup.ts', 'test/support/lab/image/**', 'test/support/aws/python.ts', 'test/support/python-locks/*.txt') }}
       - name: Update the npm packages
         if: inputs.weekly
         # .ci/quick-start tests the latest commit. This one is never pushed.
