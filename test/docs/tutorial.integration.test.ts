@@ -16,10 +16,9 @@ let namespace: NetworkNamespace;
 
 const inClone = (file: string): string => join(project.folder, "clone", file);
 
-/** The first shell block that contains these words. */
-const blockWith = (words: string, page: string): string =>
-  page.match(/(?<=```sh\n)[^`]*/g)?.find((block) => block.includes(words)) ??
-  expect.fail(`${words} not found`);
+/** The shell blocks that contain these words, joined. */
+const blocksWith = (words: string, page: string): string =>
+  (page.match(/(?<=```sh\n)[^`]*/g) ?? []).filter((block) => block.includes(words)).join("");
 
 /** Pastes a block, with the folder and the PATH that the last one has left. */
 async function follow(block: string, expectedCode = 0): Promise<string> {
@@ -73,7 +72,7 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
 
   test("README.md: writes a key to the local cluster, and keeps it when the members stop", async () => {
     await follow("npm run local");
-    expect(await follow(blockWith("/app/colour", README))).toContain("stopped, data kept");
+    expect(await follow(blocksWith("/app/colour", README))).toContain("stopped, data kept");
 
     // The tutorial must also work if this cluster is running.
     await follow("npm run local");
@@ -107,7 +106,7 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
   });
 
   test("docs/backups.md: a second definition shows old data, even with authentication", async () => {
-    const block = blockWith("old.yaml", readFileSync("docs/backups.md", "utf8"));
+    const block = blocksWith("old.yaml", readFileSync("docs/backups.md", "utf8"));
     await follow("cdktf-etcd down");
     const backups = await follow("ls .cdktf-etcd/demo.backups");
 
