@@ -1,6 +1,6 @@
 /** templates/wait-for-terraform, while Terraform holds the lock but has changed nothing. */
 import { describe, expect, test } from "vitest";
-import { CdktfTerminal } from "../support/interrupted-cdktf";
+import type { CdktfTerminal } from "../support/interrupted-cdktf";
 import { DEPLOY, newTerminal, useTerminals } from "./support/terminals";
 
 useTerminals();
