@@ -167,6 +167,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
   });
 
   test("down --delete-backups: deletes nothing until a deploy has lifted the bucket's protection", async () => {
+    await life.define({ aws: { terminationProtection: false } });
     const { code, output } = await life.with({ aws: { preventDestroy: false } }, () => life.destroy());
     expect(code, output).toBe(2);
     expect(output).toContain("still protected, so nothing was destroyed");
