@@ -9,9 +9,9 @@ const INTERRUPTED = { resources: ["first", "slow"], isLocked: false };
 
 useTerminals();
 
-// init.integration.test.ts presses Ctrl-C with the state in a file.
+// e2e/aws/edits.drills.ts presses Ctrl-C with the state in S3.
 test("cdktf deploy and destroy: keep the state after Ctrl-C, fail, and start no other stack", async () => {
-  const terminal = await newTerminal("S3");
+  const terminal = await newTerminal();
   await expectCtrlCKeepsState(terminal);
   await terminal.type(DEPLOY);
   expect(await terminal.exitCode(), terminal.output).toBe(0);
