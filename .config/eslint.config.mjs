@@ -134,6 +134,8 @@ export default tseslint.config(
       },
     },
     rules: {
+      // The tests in CI link the packages of this checkout, so they would not notice one that users lack.
+      "import-x/no-extraneous-dependencies": ["error", { devDependencies: ["test/**", "examples/**"] }],
       // test/package/imports.test.ts rejects cycles.
       "import-x/no-restricted-paths": [
         "error",

@@ -1,4 +1,4 @@
-/** test/package/init.integration.test.ts runs the commands that `init` prints. */
+/** test/package/init.drills.ts runs the commands that `init` prints. */
 import { execFileSync } from "node:child_process";
 import {
   appendFileSync,
