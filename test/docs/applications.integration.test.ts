@@ -12,6 +12,10 @@ const blocks = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, lines = ""]) 
   lines.replaceAll(/^cdktf-etcd /gm, "$CLI "),
 );
 
+/** The page asks for authentication first, but has these commands at its end. */
+const enablesAuth = (block: string): boolean => block.includes("auth enable");
+const steps = [...blocks.filter(enablesAuth), ...blocks.filter((block) => !enablesAuth(block))];
+
 /** Checks that the page's TypeScript client gets an event after its connection has gone silent. */
 async function expectWatchToResume(project: CliProject): Promise<void> {
   const link = await slowLink(project.endpoints()[0]!, { roundTripMs: 0, bytesPerSecond: Infinity });
@@ -21,14 +25,14 @@ async function expectWatchToResume(project: CliProject): Promise<void> {
   symlinkSync(resolve("node_modules"), join(project.folder, "node_modules"));
 
   const program = `${/```ts\n(.*?)```/s.exec(page)![1]}
-    const watcher = await etcd.watch().key("/micro/user-srv/event").create();
+    const watcher = await etcd.watch().key("/my-app/event").create();
     watcher.on("put", ({ value }) => console.log(String(value)));
     console.log("watching");`;
   const client = project.startProgram([process.execPath, "--input-type=module", "--eval", program]);
   await expect.poll(() => client.output(), WAIT).toContain("watching\n");
 
   link.silence();
-  await project.succeeds("etcdctl", "put", "/micro/user-srv/event", "resumed");
+  await project.succeeds("etcdctl", "put", "/my-app/event", "resumed");
   await expect.poll(() => client.output(), WAIT).toContain("resumed\n");
 }
 
@@ -52,7 +56,7 @@ test(
 
     expect(blocks.length).toBeGreaterThan(3);
     const outputs: string[] = [];
-    for (const block of blocks) {
+    for (const block of steps) {
       const { code, output } = await project.shell(`set -e\n${block}`);
       expect(code, `${block}\n${output}`).toBe(EXIT.ok);
       expect(output).not.toMatch(STACK);
@@ -69,15 +73,15 @@ test(
       `etcdctl --client apisix --user apisix:${password} get --prefix /apisix`.split(" "),
     );
     expect(apisix.code, apisix.output).toBe(EXIT.ok);
-    expect(output).toContain("my-app  my-app  read and write  /micro/user-srv/*");
+    expect(output).toContain("my-app  my-app  read and write  /my-app/*");
     expect(output).toContain("users with full access: early, operator and root\n");
-    expect(output).toContain("/micro/user-srv/hello\nworld\n");
-    expect(output).toContain("my-app  my-app  read    /micro/user-srv/*");
+    expect(output).toContain("/my-app/hello\nworld\n");
+    expect(output).toContain("my-app  my-app  read    /my-app/*");
 
-    // The last command revoked the permission to write.
-    const denied = await project.run(["etcdctl", "--client", "my-app", "put", "/micro/user-srv/hello", "me"]);
+    // The page has revoked the permission to write.
+    const denied = await project.run(["etcdctl", "--client", "my-app", "put", "/my-app/hello", "me"]);
     expect(denied.output).toContain("permission denied");
-    const read = ["etcdctl", "--client", "my-app", "get", "/micro/user-srv/hello", "--print-value-only"];
+    const read = ["etcdctl", "--client", "my-app", "get", "/my-app/hello", "--print-value-only"];
     const another = { ETCDCTL_USER: "other:user", ETCDCTL_PASSWORD: "else" };
     expect(await project.run(read, { env: another })).toMatchObject({ code: EXIT.ok, stdout: "world\n" });
     const verify = await project.run(["verify"]);

@@ -32,9 +32,11 @@ function filesBelow(folder: string): string[] {
   return names.map((name) => join(folder, name)).filter((file) => statSync(file).isFile());
 }
 
+const withoutCode = (text: string): string => text.replaceAll(/```.*?```/gs, "");
+
 /** Anchors of the headings: https://github.com/gjtorikian/html-pipeline/blob/v2.14.3/lib/html/pipeline/toc_filter.rb */
 const anchorsOf = (page: string): string[] =>
-  [...textOf(page).matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) =>
+  [...withoutCode(textOf(page)).matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) =>
     heading
       .toLowerCase()
       .replaceAll(/[^\p{L}\p{M}\p{N}_\- ]/gu, "")
@@ -49,15 +51,17 @@ const PROGRAM = String.raw`(?:cdktf-etcd|npm run(?= verify\b))`;
  * `$(…)`.
  */
 function commandLines(text: string): string[][] {
-  const blocks = [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = ""]) => block);
+  const blocks = [...text.matchAll(/```sh\n(.*?)```/gs)].map(([, block = ""]) => block);
   return blocks.flatMap((block) =>
-    [...block.matchAll(new RegExp(String.raw`(?:^|&& |\$\()${PROGRAM} (.*)$`, "gm"))].map(([, rest = ""]) => {
-      const own = rest
-        .replace(/\)[^)]*$| (?:[|>&]|2>).*$/, "")
-        // npm passes what follows `--` to the script.
-        .replace(/^verify -- /, "verify ");
-      return (own.match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map((word) => word.replaceAll(/["']/g, ""));
-    }),
+    [...block.matchAll(new RegExp(String.raw`(?:^ *|&& |\$\()${PROGRAM} (.*)$`, "gm"))].map(
+      ([, rest = ""]) => {
+        const own = rest
+          .replace(/\)[^)]*$| (?:[|>&]|2>).*$/, "")
+          // npm passes what follows `--` to the script.
+          .replace(/^verify -- /, "verify ");
+        return (own.match(/(?:"[^"]*"|'[^']*'|[^\s"'])+/g) ?? []).map((word) => word.replaceAll(/["']/g, ""));
+      },
+    ),
   );
 }
 
@@ -132,7 +136,7 @@ test("README.md: commands need no options with the definition for SSH", async ()
 });
 
 test("messages, alerts and comments: refer to existing pages and headings", () => {
-  const references = ["bin", "lib", "templates", "examples"]
+  const references = ["bin", "lib", "templates", "examples", "docs", ".github"]
     .flatMap(filesBelow)
     // Users edit this file.
     .filter((file) => file !== "examples/local.yaml")

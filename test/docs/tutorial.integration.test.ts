@@ -97,12 +97,36 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
     expect(await follow("ss --listening --tcp --no-header")).toBe("");
   });
 
+  test("docs/aws.md: each search of the review finds one place in the Terraform", () => {
+    const terraform = readFileSync(inClone("cdktf.out/stacks/shop-aws/cdk.tf.json"), "utf8");
+    const searches = readFileSync("docs/aws.md", "utf8").match(/(?<=^\d\. `)"[^`]+/gm) ?? [];
+    const count = (text: string): number => terraform.split(text).length - 1;
+
+    expect(searches.map(count)).toEqual([1, 1, 1, 1, 1]);
+    expect(count('"local-exec"')).toBe(2);
+    expect(count("0.0.0.0/0")).toBe(0);
+  });
+
   test("README.md: the commands in the table work in the tutorial's folder", async () => {
     const lines = README.match(/(?<=\| `)cdktf-etcd [^`]+/g) ?? [];
     expect(lines).toContain("cdktf-etcd monitoring");
     await follow(`cd -; echo "auth: true" >>cluster.yaml
       cdktf-etcd up --yes; cdktf-etcd etcdctl put /config/colour blue`);
     for (const line of lines) await follow(unattended(line));
+  });
+
+  test("docs/recovery.md: the steps for a lost quorum keep the data of the last member", async () => {
+    const page = readFileSync("docs/recovery.md", "utf8");
+    await follow("cdktf-etcd etcdctl put /app/latest kept; cdktf-etcd verify");
+    for (const name of ["etcd-1", "etcd-2"]) {
+      const folder = `./.cdktf-etcd/demo/members/${name}`;
+      await follow(`kill -9 "$(node -p 'require("${folder}/process.json").pid')"; rm -r ${folder}/data`);
+    }
+
+    const backup = /no-quorum_\S+/;
+    const [name = ""] = backup.exec(await follow(blocksWith("--without-quorum", page))) ?? [];
+    await follow(unattended(blocksWith("--from no-quorum", page)).replace(backup, name));
+    expect(await follow("cdktf-etcd etcdctl get /app/latest"), "lost write").toContain("kept");
   });
 
   test("docs/backups.md: a second definition shows old data, even with authentication", async () => {

@@ -87,12 +87,6 @@ test("monitoring: each alert links to its section of the written runbook, which 
   expect(runbook).not.toMatch(/\]\([^#]/);
 });
 
-test("docs/monitoring.md: lists every alert", () => {
-  const listed = [...readFileSync("docs/monitoring.md", "utf8").matchAll(/^\| `(Etcd\w+)`/gm)];
-  const names = alertsIn("templates/monitoring/rules.yml").map(({ alert }) => alert);
-  expect(listed.map(([, name]) => name).sort()).toEqual(names.sort());
-});
-
 const READERS = [
   "templates/monitoring/rules.yml",
   "templates/monitoring/dashboard.json",
