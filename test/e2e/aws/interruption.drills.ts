@@ -52,7 +52,7 @@ describe("up on AWS", { timeout: LONG_MS }, () => {
     await project.terraform.run(await project.synth(), ["taint", "aws_kms_key.storage_key"]);
     expect((await project.deploy()).output).toContain("docs/aws.md#an-interrupted-deploy");
     const page = readFileSync("docs/aws.md", "utf8");
-    const [, commands] = /### An interrupted deploy.*?```sh\n(.*?)```/s.exec(page) ?? [];
+    const [, commands] = /## An interrupted deploy.*?```sh\n(.*?)```/s.exec(page) ?? [];
     expect(await project.shell(`set -e\n${commands}`)).toMatchObject({ code: 0 });
     expect((await project.deploy()).output).toMatch(ONLY_THE_CHECK);
   });
