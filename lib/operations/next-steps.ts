@@ -30,7 +30,6 @@ export function afterFirstDeploy(cluster: Cluster): string[] {
 
 /**
  * Returns the to-do list to print after member addresses have changed, e.g. to give clients the new endpoints.
- * docs/runbook.md has the same list.
  *
  * @param before etcd's member list before the change; empty if all machines are new
  * @returns an empty list if no address has changed

@@ -1,5 +1,4 @@
 /** A team with Prometheus and two checkouts replaces a dead machine. The tests run in this order. */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { labProblem } from "../../support/lab/image/requirements";
@@ -60,7 +59,7 @@ describe("a team", { timeout: STEP_MS, skip: labProblem() !== undefined }, () =>
     await other.succeeds("git pull -q; cdktf-etcd status");
   });
 
-  test("up: replaces a dead machine, and ends with the list in the runbook", async () => {
+  test("up: replaces a dead machine, and ends with a list of what is left to do", async () => {
     await lab.machine("etcd03").cutPower();
     expect(await prometheus.untilFiring("EtcdMemberDown")).toContainEqual(
       expect.objectContaining({ member: "etcd03" }),
@@ -69,10 +68,8 @@ describe("a team", { timeout: STEP_MS, skip: labProblem() !== undefined }, () =>
     await replaceEtcd03();
     const output = await underLoad(lab, () => up(lab), ["etcd01", "etcd02", "spare"]);
     steps = output.split("still to do:\n")[1]!.trimEnd().split("\n");
-    const [, section = ""] = readFileSync("docs/runbook.md", "utf8").split("\n## ");
     const topics = ["cdktf-etcd connect", "cdktf-etcd monitoring", "copyCommand", "hostKey", "pki/"];
-    for (const list of [steps, section.match(/^- .*/gm)])
-      expect(list).toEqual(topics.map((topic) => expect.stringContaining(topic) as string));
+    expect(steps).toEqual(topics.map((topic) => expect.stringContaining(topic) as string));
   });
 
   test("the list: gives clients the new endpoint, and ends the alert", async () => {
