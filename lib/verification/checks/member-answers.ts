@@ -43,7 +43,7 @@ export const sameCluster: Check = {
       permanentFailure(
         `the endpoints belong to ${groups.size} different clusters (${views})`,
         // After a restore, the smaller group can have the newest data, so no member may be emptied.
-        "Correct the endpoints. If they are correct, a machine may have missed a restore: see docs/recovery.md#a-dead-machine.",
+        "Correct the endpoints. If they are correct, a machine may have missed a restore: see docs/recovery.md#a-dead-machine-is-back.",
       ),
     ];
   }),
