@@ -131,10 +131,11 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
 
   test("docs/backups.md: a second definition shows old data, even with authentication", async () => {
     const block = blocksWith("old.yaml", readFileSync("docs/backups.md", "utf8"));
-    await follow("cdktf-etcd down");
-    const backups = await follow("ls .cdktf-etcd/demo.backups");
+    const listFiles = "ls . pki .cdktf-etcd .cdktf-etcd/demo.backups";
+    const files = await follow(listFiles);
 
     expect(await follow(unattended(block).replace(/ --at \S+/, ""))).toContain("/config/colour\nblue\n");
-    expect(await follow("ls .cdktf-etcd/demo.backups")).toBe(backups);
+    expect(await follow(listFiles)).toBe(files);
+    await follow("cdktf-etcd verify && cdktf-etcd down");
   });
 });
