@@ -7,7 +7,7 @@ target: aws
 members: 3
 
 etcd:
-  release: 3.6.17 # updates of cdktf-etcd keep this release; edit it to upgrade etcd
+  release: 3.7.3 # updates of cdktf-etcd keep this release; edit it to upgrade etcd
   metricsPort: 2381 # serves /metrics and /health over plain HTTP, without authentication
   settings:
     quotaBackendBytes: 2GiB

@@ -45,30 +45,31 @@ learners:
   - spare
 
 # etcd's release and settings.
-# Default: the newest pinned 3.6 release (aws, ssh) or the installed one (local), with default settings
+# Default: the newest pinned 3.7 release (aws, ssh) or the installed one (local), with default settings
 etcd:
   # Where AWS members get etcd: from the cluster's S3 bucket (`bucket`), or from `downloadBaseUrl` (`download`).
   # The deploy uploads the tarball to the bucket, so that members need no internet access.
   # Default: bucket
   source: bucket
 
-  # Exact etcd release, e.g. `3.6.14`.
-  # Default: the newest 3.6 release with a pinned sha256; local: any supported etcd that is installed
-  release: 3.6.14
+  # Exact etcd release, e.g. `3.7.3`.
+  # Default: the newest 3.7 release with a pinned sha256; local: any supported etcd that is installed
+  release: 3.7.3
 
   # sha256 of the release tarballs, only needed for releases whose checksums are not included in this package.
   # Default: the pinned checksums
   sha256:
     # sha256 of `etcd-v<release>-linux-amd64.tar.gz`.
     # Default: the pinned checksum
-    amd64: ffe840ff9295808e88cce2794a18a5ac87f12a5203c8314d0bf6aa119b41bac5
+    amd64: 5dfa9cc3b3ce3b4b491fbcc2057d3daa166bcc6676f743fcd20f8e5760cb9775
 
     # sha256 of `etcd-v<release>-linux-arm64.tar.gz`.
     # Default: the pinned checksum
-    arm64: fa1b80565ee6fc2df1ae6f57a508b221f3ecc7d591c317c581cd8281b0842b3e
+    arm64: ce4c08f5f43d99f0d1993552ce2906829c0366077a97e5e52529337f151a29fb
 
   # Base URL for release tarballs, without user name, password or query:
-  # `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`.
+  # `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`. To find newer patches, `maintain`
+  # requests the file `SHA256SUMS` in each release's folder.
   # Default: https://github.com/etcd-io/etcd/releases/download
   downloadBaseUrl: https://github.com/etcd-io/etcd/releases/download
 

@@ -7,7 +7,7 @@ name: nat-download
 target: aws
 
 etcd:
-  release: 3.6.17
+  release: 3.7.3
   source: download
 
 aws:

@@ -50,19 +50,25 @@ const names = Object.keys(added);
 console.log(names.length === 0 ? "no new releases" : `pinned etcd ${names.join(", ")}`);
 
 const examples = readdirSync(join(root, "examples"), { recursive: true })
-  // The release in cluster-full.yaml must match the checksums in that file.
-  .filter((name) => name.endsWith(".yaml") && name !== "cluster-full.yaml")
+  .filter((name) => name.endsWith(".yaml"))
   .map((name) => join("examples", name));
 for (const definition of ["cluster.yaml", ...examples]) raiseRelease(definition);
 
-/** Sets `etcd.release`, if the definition has it, to the newest pinned patch of its minor version. */
+/** Sets `etcd.release` and `etcd.sha256`, if the definition has them, to the newest pinned patch of its minor version. */
 function raiseRelease(definition) {
   const text = readFileSync(join(root, definition), "utf8");
   const [, release, line] = /^ {2}release: ((\d+\.\d+)\.\d+)/m.exec(text) ?? [];
   const newest = newestOf(line);
   if (newest === undefined || compare(newest, release) <= 0) return;
 
-  writeFileSync(join(root, definition), text.replace(`  release: ${release}`, `  release: ${newest}`));
+  const checksums = Object.fromEntries(releases)[newest];
+  const raised = text
+    .replace(`  release: ${release}`, `  release: ${newest}`)
+    .replace(
+      /\b(amd64|arm64): [0-9a-f]{64}/g,
+      (_, architecture) => `${architecture}: ${checksums[architecture]}`,
+    );
+  writeFileSync(join(root, definition), raised);
   console.log(`${definition}: etcd.release ${release} → ${newest}`);
 }
 

@@ -35,6 +35,9 @@ export interface DownloadOptions extends RequestOptions {
   readonly sha256: string;
 }
 
+/** A complete download with a different checksum than expected. */
+export class ChecksumError extends ExternalError {}
+
 /** The failures that are retried: an overloaded server and a broken connection, but not a missing network. */
 const RETRY = {
   statusCodes: [408, 429, 500, 502, 503, 504],
@@ -61,7 +64,7 @@ export async function download(options: DownloadOptions): Promise<void> {
 
   const got = hash.digest("hex");
   if (got !== sha256.toLowerCase()) {
-    throw new ExternalError(`${url} has a wrong checksum: sha256 is ${got}, expected ${sha256}`);
+    throw new ChecksumError(`${url} has a wrong checksum: sha256 is ${got}, expected ${sha256}`);
   }
 }
 

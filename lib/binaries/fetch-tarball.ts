@@ -1,10 +1,11 @@
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { TARBALL_VARIABLE, type TarballRequest } from "../cluster/bucket";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import type { Progress } from "../common/print";
 import { defaultCacheDir, placeFile } from "./cache";
-import { cachedTarball, sha256OfFile, tarballPath, type CachedTarball } from "./tarball";
+import { checkTopFolder, releaseTarball } from "./release-tarball";
+import { sha256OfFile, tarballPath, type CachedTarball } from "./tarball";
 
 /**
  * Downloads the etcd tarball that Terraform is about to upload to S3, unless it is already downloaded. Terraform runs
@@ -25,35 +26,39 @@ export async function fetchRequestedTarball(options: Progress): Promise<void> {
 /**
  * Downloads an etcd release tarball to `file`, so that Terraform can upload it to the cluster's S3 bucket.
  *
+ * @throws {UsageError} if the checksum is not that of the release
  * @throws {ExternalError} if it cannot be downloaded
  */
 export async function fetchTarball(
-  { url, sha256, file }: TarballRequest,
+  { file, ...request }: TarballRequest,
   { signal, onLine }: Progress,
 ): Promise<void> {
   const target = resolve(file);
-  if ((await sha256OfFile(target)) === sha256) {
+  if ((await sha256OfFile(target)) === request.sha256) {
+    await checkTopFolder(target, request.release, basename(file, ".tar.gz"));
     onLine(`${file}: already downloaded`);
     return;
   }
 
-  const tarball = await downloadTarball({ url, sha256 }, { signal, onLine });
+  const tarball = await downloadTarball(request, { signal, onLine });
   await placeFile(tarball.file, target);
-  const source = tarball.from === "cache" ? `from the cache, ${tarball.file}` : `downloaded from ${url}`;
+  const source =
+    tarball.from === "cache" ? `from the cache, ${tarball.file}` : `downloaded from ${request.url}`;
   onLine(`${file}: ${source}`);
 }
 
 /**
  * Downloads a release tarball to the cache, unless it is there.
  *
+ * @throws {UsageError} if the checksum is not that of the release
  * @throws {ExternalError} if it cannot be downloaded
  */
 export async function downloadTarball(
-  { url, sha256 }: Omit<TarballRequest, "file">,
+  { release, url, sha256 }: Omit<TarballRequest, "file">,
   { signal, onLine }: Progress,
 ): Promise<CachedTarball> {
   const cacheDir = resolve(defaultCacheDir());
-  return cachedTarball({ url, sha256, cacheDir, signal, onLine }).catch((error: unknown) => {
+  return releaseTarball(release, { url, sha256, cacheDir, signal, onLine }).catch((error: unknown) => {
     if (!(error instanceof ExternalError) || signal.aborted) throw error;
     throw new ExternalError(`cannot download etcd: ${error.message}`, {
       remedy: `set HTTPS_PROXY if this network needs a proxy, set etcd.downloadBaseUrl to a reachable mirror, or download the file yourself to ${tarballPath({ cacheDir, sha256 })} (sha256 ${sha256})`,

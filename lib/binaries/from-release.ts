@@ -7,7 +7,7 @@ import { publishFolder, withScratchFolder } from "./cache";
 import { fetchChecksums } from "./download";
 import { foundEtcd, readRelease, type EtcdSearch, type FoundEtcd, type SourceAnswer } from "./etcd-source";
 import { cacheEntry, expectedSha256 } from "./from-cache";
-import { cachedTarball } from "./tarball";
+import { releaseTarball } from "./release-tarball";
 
 const PROGRAMS: readonly string[] = ["etcd", "etcdctl", "etcdutl"];
 
@@ -65,7 +65,7 @@ async function fetchRelease(search: EtcdSearch, archive: Archive, sha256: string
   const { release, url } = archive;
   const folder = cacheEntry(search, "release", release);
   // On Linux, deploys on AWS use the same cached file.
-  const { file, from } = await cachedTarball({ url, sha256, cacheDir, signal, onLine: onProgress });
+  const { file, from } = await releaseTarball(release, { url, sha256, cacheDir, signal, onLine: onProgress });
 
   await withScratchFolder(join(cacheDir, "release"), `v${release}`, async (scratch) => {
     const unpacked = join(scratch, "unpacked");

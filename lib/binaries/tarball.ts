@@ -7,7 +7,7 @@ import { humanizeBytes } from "../common/messages";
 import { withScratchFolder } from "./cache";
 import { download, type DownloadOptions } from "./download";
 
-interface CachedTarballOptions extends Pick<DownloadOptions, "url" | "sha256" | "signal"> {
+export interface CachedTarballOptions extends Pick<DownloadOptions, "url" | "sha256" | "signal"> {
   readonly cacheDir: string;
   /** Called with a line for the user, e.g. about the progress. */
   readonly onLine: (line: string) => void;

@@ -1,4 +1,5 @@
 import { statSync } from "node:fs";
+import { FIX_FOR_OLD_ENTRIES, panicsOnOldEntries } from "../cluster/etcd-release";
 import { tryOrUndefined } from "../common/errors";
 import { tryParseJson } from "../common/parse-json";
 import { readPart } from "../common/read-part";
@@ -44,6 +45,13 @@ export type ExitCause = keyof typeof CAUSES;
 /** Returns why etcd exited, e.g. `"full disk"`, based on the error lines of its log. Undefined if none is known. */
 export const exitCauseIn = (errors: readonly string[]): ExitCause | undefined =>
   (Object.keys(CAUSES) as ExitCause[]).find((cause) => errors.some((line) => CAUSES[cause].test(line)));
+
+/** Returns the way forward if etcd `release` has panicked on log entries that 3.5 wrote; otherwise undefined. */
+export function adviceForOldEntries(errors: readonly string[], release: string): string | undefined {
+  const hasPanicked = errors.some((line) => line.includes("unmarshal should never fail"));
+  if (!hasPanicked || !panicsOnOldEntries(release)) return undefined;
+  return `to use etcd 3.7 in a cluster that ever ran 3.5, set etcd.release to ${FIX_FOR_OLD_ENTRIES}: see docs/changes.md#upgrade-etcd of cdktf-etcd`;
+}
 
 /**
  * Returns the error message in a line of etcd's log; undefined if the line is not an error.

@@ -132,6 +132,7 @@ export const TARBALL_FOLDER = ".cdktf-etcd/tarballs";
 
 /** An etcd release tarball that a deploy downloads to this machine, and then uploads to the cluster's S3 bucket. */
 export interface TarballRequest {
+  readonly release: string;
   readonly url: string;
   readonly sha256: string;
   /**
@@ -149,6 +150,7 @@ export function tarballRequest({ etcd, aws }: Pick<AwsCluster, "etcd" | "aws">):
   const sha256 = etcd.sha256[aws.architecture];
   if (sha256 === undefined) throw new TypeError("the definition was not validated: no SHA-256");
   return {
+    release: etcd.release,
     url: tarballUrl(etcd.release, aws.architecture, etcd.downloadBaseUrl),
     sha256,
     file: `${TARBALL_FOLDER}/${tarballName(etcd.release, aws.architecture)}`,

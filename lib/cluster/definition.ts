@@ -147,8 +147,8 @@ const etcdKeys = keys({
    */
   source: oneOf(ETCD_SOURCES).default("bucket"),
   /**
-   * Exact etcd release, e.g. `3.6.14`.
-   * @default - the newest 3.6 release with a pinned sha256; local: any supported etcd that is installed
+   * Exact etcd release, e.g. `3.7.3`.
+   * @default - the newest 3.7 release with a pinned sha256; local: any supported etcd that is installed
    */
   release: release.optional(),
   /**
@@ -163,7 +163,8 @@ const etcdKeys = keys({
   }).optional(),
   /**
    * Base URL for release tarballs, without user name, password or query:
-   * `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`.
+   * `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`. To find newer patches, `maintain`
+   * requests the file `SHA256SUMS` in each release's folder.
    * @default "https://github.com/etcd-io/etcd/releases/download"
    */
   downloadBaseUrl: baseUrl.default(DEFAULT_DOWNLOAD_BASE_URL),
@@ -292,7 +293,7 @@ export const definitionSchema = keys({
   learners: z.array(memberName).default([]),
   /**
    * etcd's release and settings.
-   * @default - the newest pinned 3.6 release (aws, ssh) or the installed one (local), with default settings
+   * @default - the newest pinned 3.7 release (aws, ssh) or the installed one (local), with default settings
    */
   etcd: etcdKeys.prefault({}),
   /**

@@ -113,7 +113,7 @@ export const PINNED_RELEASES: readonly string[] = Object.keys(PINNED).sort((a, b
  * The minor version of etcd to deploy if `etcd.release` is not set. It stays fixed when this package adds newer
  * releases, so that a package update never moves an existing cluster to a different minor version.
  */
-export const DEFAULT_LINE: ReleaseLine = "3.6";
+export const DEFAULT_LINE: ReleaseLine = "3.7";
 
 /** The default etcd release: the newest patch of {@link DEFAULT_LINE} whose checksums are in this package. */
 export const DEFAULT_RELEASE: string = defaultRelease();
@@ -145,11 +145,22 @@ export function releaseChangeProblem(from: string, to: string): Diagnostic | und
   const reason = canLeaveLine(from)
     ? "etcd supports one minor version at a time"
     : `only etcd ${leaveFrom} or later can be upgraded to the next minor version (${source})`;
+  const steps = [...between, to].map((step) =>
+    minorVersion(from) === "3.5" && panicsOnOldEntries(step) ? FIX_FOR_OLD_ENTRIES : step,
+  );
   return {
     message: `the cluster runs etcd ${from} and cannot be upgraded to ${to} directly: ${reason}`,
-    remedy: `upgrade in steps: set etcd.release to ${between.join(" and deploy, then to ")} and deploy, then to ${to}`,
+    remedy: `upgrade in steps: set etcd.release to ${steps.join(" and deploy, then to ")}`,
   };
 }
+
+/** Whether a release panics on log entries that etcd 3.5 wrote. The fix is `legacyv2` in etcd's server/internal. */
+export function panicsOnOldEntries(release: string): boolean {
+  return minorVersion(release) === "3.7" && compareReleases(release, "3.7.4") < 0;
+}
+
+/** What to use in place of a release that {@link panicsOnOldEntries}. */
+export const FIX_FOR_OLD_ENTRIES = "3.7.4 or later, with its checksums";
 
 /** First release from which a running cluster can be downgraded: https://etcd.io/docs/v3.7/downgrades/ */
 const OLDEST_WITH_DOWNGRADE = "3.6.0";
@@ -197,6 +208,11 @@ function lineSupport(release: string): Partial<LineSupport> {
 /** sha256 of the release's tarball, 64 hexadecimal digits; undefined when this package does not know the release. */
 export function pinnedSha256(release: string, architecture: Architecture): string | undefined {
   return Object.hasOwn(PINNED, release) ? PINNED[release]?.[architecture] : undefined;
+}
+
+/** Returns the pinned release that has a tarball with this checksum, if any. */
+export function releaseWithSha256(sha256: string): string | undefined {
+  return PINNED_RELEASES.find((release) => Object.values(PINNED[release]!).includes(sha256));
 }
 
 /** File name of a release's tarball, e.g. `etcd-v3.6.14-linux-arm64.tar.gz`. */

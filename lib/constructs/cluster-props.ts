@@ -47,7 +47,7 @@ export interface EtcdClusterProps
   extends DeployProps, Pick<ClusterDefinition, "name" | "tls" | "auth" | "learners" | "postDeployCheck"> {
   /** Number of members (1 to 7), or a list of members. @default 3 */
   readonly members?: number | readonly Pick<MemberDefinition, "name" | "address">[] | undefined;
-  /** etcd's release and settings. @default - the newest pinned 3.6 release, with default settings */
+  /** etcd's release and settings. @default - the newest pinned 3.7 release, with default settings */
   readonly etcd?: EtcdProps | undefined;
   /** Instances, network, volumes, bucket, names and tags. @default - a new VPC in the provider's region */
   readonly aws?: AwsProps | undefined;

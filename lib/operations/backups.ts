@@ -17,6 +17,7 @@ import {
 } from "../backups/select";
 import { DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
 import { fetchSnapshot, savedMessage, sourceMembers, takeBackup, type BackupContext } from "../backups/take";
+import { checkChecksums } from "../binaries/release-tarball";
 import { refuseBlocked } from "../changes/blocked";
 import { findLeader } from "../changes/stop-all";
 import { requireAllMembers } from "../changes/unreachable";
@@ -360,6 +361,7 @@ async function withRestore<T>(
   const run = async (deployment: Deployment, onChange: OnChange, io: Io): Promise<T> => {
     requireAllMembers("run this command again to restore the others", deployment.unreachable);
     const store = deployment.backups();
+    await checkChecksums(cluster.etcd);
     await deployment.preflight(dryRun);
     // This comes second, because the preflight has more exact advice for some causes, such as a closed folder.
     refuseBlocked(deployment.blocked);

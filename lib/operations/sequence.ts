@@ -1,5 +1,6 @@
 /** The one sequence with which `up`, `roll` and `pki rotate-ca` change a cluster, on every target. */
 import { refuseDuringRestore } from "../backups/restore";
+import { checkChecksums } from "../binaries/release-tarball";
 import { requireUnblocked } from "../changes/blocked";
 import { inspectData, type DataFindings } from "../changes/data-guard";
 import { requireReachable } from "../changes/unreachable";
@@ -82,6 +83,7 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
 export async function planChange(context: ChangeContext, known?: DataFindings): Promise<ChangePlan> {
   const { deployment, cluster, options, io, onChange } = context;
   refuseDuringRestore(await deployment.readRestore());
+  await checkChecksums(cluster.etcd);
   await deployment.preflight();
   const certificates = await issueCertificates(cluster, options, io, onChange);
   const survey = await surveyCluster(deployment, options, certificates, known);

@@ -1,10 +1,11 @@
 import { existsSync, readdirSync } from "node:fs";
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { hostArchitecture, type FoundEtcd } from "../../lib/binaries/etcd-source";
 import { resolveEtcd, resolveProgram, type ResolveEtcdOptions } from "../../lib/binaries/resolve-etcd";
-import { ExternalError } from "../../lib/common/errors";
+import { DEFAULT_RELEASE, newestPinned, tarballName } from "../../lib/cluster/etcd-release";
+import { ExternalError, UsageError } from "../../lib/common/errors";
 import { fakeEtcd } from "../support/fake-etcd";
 import { releaseServer, sendTarball, type ReleaseServer } from "../support/release-server";
 import { stubPlatform } from "../support/stubs";
@@ -134,7 +135,6 @@ test("cache: programs of an own checksum are used only with this checksum", asyn
   const others: ResolveEtcdOptions[] = [
     {},
     { release: RELEASE },
-    { release: RELEASE, sha256: { [ARCHITECTURE]: "0".repeat(64) } },
     // The checksum was removed from the definition of a running cluster.
     { members },
     { release: RELEASE, members: { ...members, knownRelease: RELEASE } },
@@ -144,6 +144,9 @@ test("cache: programs of an own checksum are used only with this checksum", asyn
     expect((await failureOf(resolve(options))).message).toContain(`sha256 is ${server.sha256}, expected`);
     await failureOf(resolveProgram("etcdctl", { cacheDir, downloadBaseUrl: server.baseUrl, ...options }));
   }
+  await expect(resolve({ release: RELEASE, sha256: { [ARCHITECTURE]: "0".repeat(64) } })).rejects.toThrow(
+    `sha256 is ${server.sha256}, expected`,
+  );
   expect(await resolve({ ...pinned(), members })).toMatchObject({ origin: "members", etcd });
   expect(await resolve(pinned())).toMatchObject({ origin: "cache", etcd });
 });
@@ -161,15 +164,29 @@ test("etcdctl: PATH can have another patch release; other minor versions are not
   expect(server.requests).toHaveLength(1);
 });
 
-test("release: a tarball with a wrong checksum or release is rejected and deleted", async () => {
+test("release: a tarball with a wrong checksum or release is rejected, and not unpacked", async () => {
   const wrong = "0".repeat(64);
-  const otherSum = await failureOf(resolve({ ...pinned(), sha256: { [ARCHITECTURE]: wrong } }));
-  expect(otherSum.message).toContain(`sha256 is ${server.sha256}, expected ${wrong}`);
-  const otherEtcd = await failureOf(resolve(pinned("3.9.1")));
-  expect(otherEtcd.message).toContain(`its etcd is etcd ${RELEASE}, not 3.9.1`);
+  const expectRefusal = async (options: ResolveEtcdOptions, reason: string): Promise<void> => {
+    const error = await resolve(options).catch((thrown: unknown) => thrown);
+    expect(error).toBeInstanceOf(UsageError);
+    expect((error as UsageError).message).toContain(reason);
+    expect((error as UsageError).remedy).toContain("change etcd.release and etcd.sha256 together");
+  };
+  const otherSum = { ...pinned(), sha256: { [ARCHITECTURE]: wrong } };
+  await expectRefusal(otherSum, `sha256 is ${server.sha256}, expected ${wrong}`);
+  await expectRefusal(pinned("3.9.1"), `etcd 3.9.1: it is the checksum of a tarball with etcd-v${RELEASE}-`);
   for (const release of [RELEASE, "3.9.1"])
     expect(existsSync(join(cacheDir, "release", release))).toBe(false);
   expect(unfinished()).toEqual([]);
+});
+
+test("release: a tarball whose etcd is not the release in its folder's name is rejected", async () => {
+  const etcd = fakeEtcd(join(folder, "programs"), RELEASE);
+  const mislabeled = await releaseServer({ ...etcd, release: "3.9.1" });
+  onTestFinished(() => mislabeled.close());
+  const sha256 = { [ARCHITECTURE]: mislabeled.sha256 };
+  const error = await failureOf(resolve({ release: "3.9.1", sha256, downloadBaseUrl: mislabeled.baseUrl }));
+  expect(error.message).toContain(`its etcd is etcd ${RELEASE}, not 3.9.1`);
 });
 
 test("release: an interrupted download is deleted", async () => {
@@ -222,6 +239,15 @@ test("resolveEtcd: does not ask for the checksum of a stopped cluster's minor ve
   const { remedy } = await failureOf(resolve({ members: { release: "3.6", etcd: undefined } }));
   expect(remedy).toContain("set etcd.downloadBaseUrl to a reachable mirror");
   expect(remedy).not.toContain("checksum");
+});
+
+test.each([
+  ["a new cluster gets the default release", undefined, DEFAULT_RELEASE],
+  ["a stopped cluster keeps its minor version", { release: "3.6", etcd: undefined }, newestPinned("3.6")!],
+])("download: %s", async (_title, members, release) => {
+  server.answerWith((_, response) => response.writeHead(404).end());
+  await failureOf(resolve({ members }));
+  expect(server.requests).toEqual([`/v${release}/${tarballName(release, ARCHITECTURE)}`]);
 });
 
 test.each([

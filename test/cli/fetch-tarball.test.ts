@@ -1,18 +1,34 @@
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { Header } from "tar";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TARBALL_VARIABLE } from "../../lib/cluster/bucket";
+import { pinnedSha256 } from "../../lib/cluster/etcd-release";
 import { proxyFor } from "../../lib/common/proxy";
 import { freePortRange } from "../support/free-ports";
 import { cli, inEmptyFolder, namesHere } from "../support/in-process";
 
-const CONTENT = Buffer.alloc(10_000, "etcd");
-const SHA256 = createHash("sha256").update(CONTENT).digest("hex");
-const FILE = ".cdktf-etcd/tarballs/etcd-v3.6.14-linux-arm64.tar.gz";
+const RELEASE = "3.6.14";
+const NAME = `etcd-v${RELEASE}-linux-arm64.tar.gz`;
+const FILE = `.cdktf-etcd/tarballs/${NAME}`;
+const CONTENT = tarballWith(`etcd-v${RELEASE}-linux-arm64`);
+const SHA256 = sha256Of(CONTENT);
+
+/** Creates a tarball that has only its top folder, so there is nothing to run. */
+function tarballWith(folder: string): Buffer {
+  const blocks = Buffer.alloc(3 * 512);
+  new Header({ path: `${folder}/`, type: "Directory", size: 0 }).encode(blocks);
+  return gzipSync(blocks);
+}
+
+function sha256Of(content: Buffer): string {
+  return createHash("sha256").update(content).digest("hex");
+}
 
 let server: Server;
 let requests: number;
@@ -37,10 +53,10 @@ afterEach(async () => {
   await new Promise((resolve) => server.close(resolve));
 });
 
-const url = (): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}/etcd.tar.gz`;
+const url = (): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}/${NAME}`;
 
-function order(from: string = url()): void {
-  vi.stubEnv(TARBALL_VARIABLE, JSON.stringify({ url: from, sha256: SHA256, file: FILE }));
+function order(from: string = url(), sha256 = SHA256): void {
+  vi.stubEnv(TARBALL_VARIABLE, JSON.stringify({ release: RELEASE, url: from, sha256, file: FILE }));
 }
 
 const fetchTarball = (): ReturnType<typeof cli> => cli("aws", "fetch-tarball");
@@ -71,18 +87,59 @@ test.each<[string, RequestListener, string]>([
   ["is missing", (_, response) => response.writeHead(404).end(), "HTTP status 404"],
 ])("aws fetch-tarball: fails if the tarball %s, and explains how to provide it", async (_, answer, words) => {
   handler = answer;
+  const sha256 = pinnedSha256(RELEASE, "arm64")!;
+  order(url(), sha256);
   const { code, stderr } = await fetchTarball();
   expect(code).toBe(EXIT.external);
   expect(stderr).toContain(`error: cannot download etcd: ${url()}`);
   expect(stderr).toContain(words);
   expect(stderr).toContain(
-    `set etcd.downloadBaseUrl to a reachable mirror, or download the file yourself to ${cached} (sha256 ${SHA256})`,
+    `set etcd.downloadBaseUrl to a reachable mirror, or download the file yourself to ${cached.replace(SHA256, sha256)} (sha256 ${sha256})`,
   );
   expect(namesHere()).toEqual(["cache"]);
 });
 
+describe("aws fetch-tarball: etcd.sha256 of a different file", () => {
+  const OTHER_RELEASE = tarballWith("etcd-v3.7.5-linux-arm64");
+
+  async function expectRefusal(reason: string): Promise<void> {
+    const { code, stderr } = await fetchTarball();
+    expect(code).toBe(EXIT.usage);
+    expect(stderr).toContain(`error: etcd.sha256 does not match etcd ${RELEASE}: `);
+    expect(stderr).toContain(reason);
+    expect(stderr).toContain("change etcd.release and etcd.sha256 together");
+  }
+
+  test.each([
+    ["a different release", OTHER_RELEASE, "etcd-v3.7.5-linux-arm64"],
+    ["a release that starts with the same digits", tarballWith("etcd-v3.6.140-linux-arm64"), "3.6.140"],
+    ["a different architecture", tarballWith(`etcd-v${RELEASE}-linux-amd64`), "linux-amd64"],
+    ["a web page", Buffer.from("Please log in"), "not a tarball"],
+    ["a damaged archive", Buffer.concat([CONTENT.subarray(0, 10), Buffer.alloc(999, 255)]), "not a tarball"],
+  ])("refuses %s, from the mirror and then from the cache", async (_, content, reason) => {
+    handler = (_request, response) => response.end(content);
+    order(url(), sha256Of(content));
+    await expectRefusal(reason);
+    await expectRefusal(reason);
+    expect(requests).toBe(1);
+    expect(namesHere()).toEqual(["cache"]);
+  });
+
+  test("refuses the right tarball from the mirror", async () => {
+    order(url(), sha256Of(OTHER_RELEASE));
+    await expectRefusal("has a wrong checksum");
+  });
+
+  test("refuses a tarball that is already in the project", async () => {
+    mkdirSync(dirname(FILE), { recursive: true });
+    writeFileSync(FILE, OTHER_RELEASE);
+    order(url(), sha256Of(OTHER_RELEASE));
+    await expectRefusal("etcd-v3.7.5-linux-arm64");
+  });
+});
+
 describe("aws fetch-tarball: proxy", () => {
-  const MIRROR = "http://mirror.example/etcd.tar.gz";
+  const MIRROR = `http://mirror.example/${NAME}`;
   const port = (): number => (server.address() as AddressInfo).port;
 
   test("downloads through HTTP_PROXY, with its user name and password", async () => {

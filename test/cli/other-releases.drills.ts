@@ -1,7 +1,7 @@
 /** Commands for existing clusters, with etcd releases that the other tests do not use. */
 import { expect, inject, onTestFinished, test } from "vitest";
 import { backupMachine } from "../support/backup-machine";
-import { etcdBinaries, olderEtcd, type TestEtcd } from "../support/etcd";
+import { etcdBinaries, etcdOfRelease, olderEtcd, RELEASES, type TestEtcd } from "../support/etcd";
 import { cli, type InProcessResult } from "../support/in-process";
 import { RawCluster } from "../support/raw-cluster";
 import { temporaryFolder } from "../support/temporary-folder";
@@ -9,6 +9,7 @@ import { temporaryFolder } from "../support/temporary-folder";
 test.each<[string, () => Promise<TestEtcd | undefined>]>([
   ["3.4", olderEtcd],
   ["3.5", async () => (await etcdBinaries())[0]],
+  ["3.6", async () => (await etcdBinaries())[1]],
   ["3.7", async () => (await etcdBinaries())[2]],
 ])("verify, status, services and grant work with etcd %s", async (minorVersion, find) => {
   const binaries = (await find())!;
@@ -28,8 +29,8 @@ test.each<[string, () => Promise<TestEtcd | undefined>]>([
   expect(granted.stdout).toContain("my-app  my-app  read    /a/*\n");
 });
 
-test("etcd-backup: stores a backup that etcd 3.7 can restore", async () => {
-  const binaries = (await etcdBinaries())[2]!;
+test.each(RELEASES)("etcd-backup: stores a backup that etcd %s can restore", async (release) => {
+  const binaries = await etcdOfRelease(release);
   const cluster = await RawCluster.start({ binaries, size: 1 });
   onTestFinished(() => cluster.stop());
   const folder = temporaryFolder("backups", inject("runFolder"));
@@ -38,5 +39,5 @@ test("etcd-backup: stores a backup that etcd 3.7 can restore", async () => {
   await cluster.etcdctl(["put", "a", "1", "--command-timeout=60s"]);
   const restore = `gzip -dc ${folder}/* >db && ${binaries.etcdutl} snapshot restore db --data-dir=new`;
   const { stdout } = await machine.run(`exec 2>&1; cd /run; etcd-backup && ${restore} && echo ok`);
-  expect(stdout).toMatch(/stored \S+_r2_k1_v3\.7\.[^]*\nok$/);
+  expect(stdout).toMatch(new RegExp(`stored \\S+_r2_k\\d+_v${release}_[^]*\\nok$`));
 });

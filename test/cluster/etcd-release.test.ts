@@ -13,6 +13,7 @@ import {
   type ReleaseLine,
 } from "../../lib/cluster/etcd-release";
 import pinned from "../../lib/cluster/etcd-releases.json";
+import { permissionBypass } from "../../lib/verification/checks/releases";
 import { RELEASES } from "../support/etcd";
 
 test("compareReleases: compares numbers, and sorts a minor version after its patch releases", () => {
@@ -34,6 +35,7 @@ describe("releaseChangeProblem", () => {
     ["3.7.4", "3.6.17", /^set etcd\.release to 3\.7\.4$/],
     ["3.10.0", "3.9.1", /^set etcd\.release to 3\.10\.0$/],
     ["3.5.36", "3.7.4", /set etcd\.release to 3\.6\.\d+ and deploy, then to 3\.7\.4$/],
+    ["3.5.36", "3.7.3", /to 3\.6\.\d+ and deploy, then to 3\.7\.4 or later, with its checksums$/],
     ["3.5.19", "3.6.17", /set etcd\.release to 3\.5\.\d+ and deploy, then to 3\.6\.17$/],
     ["3.5.31", "3.7.4", /to 3\.5\.\d+ and deploy, then to 3\.6\.\d+ and deploy, then to 3\.7\.4$/],
     ["3.6.10", "3.7.0", /set etcd\.release to 3\.6\.\d+ and deploy, then to 3\.7\.0$/],
@@ -47,10 +49,14 @@ describe("releaseChangeProblem", () => {
 describe("pinned releases", () => {
   const releases = Object.keys(pinned.releases);
 
-  test("are sorted, and the newest 3.6 release is the default", () => {
+  test("are sorted, and the newest 3.7 release is the default", () => {
     expect(releases).toEqual(releases.toSorted((a, b) => compareReleases(b, a)));
     expect(compareReleases(releases.at(-1)!, OLDEST_SUPPORTED_RELEASE)).toBeGreaterThanOrEqual(0);
-    expect(DEFAULT_RELEASE).toBe(releases.find((release) => release.startsWith("3.6.")));
+    expect(DEFAULT_RELEASE).toBe(releases.find((release) => release.startsWith("3.7.")));
+  });
+
+  test("have a default without a known way to bypass permissions", () => {
+    expect(permissionBypass(DEFAULT_RELEASE)).toEqual([]);
   });
 
   test("include one that can be upgraded to the next minor version", () => {
@@ -69,6 +75,8 @@ describe("pinned releases", () => {
 
 test("supported minor versions: each has a release that the tests run", () => {
   expect(RELEASES.map(minorVersion), "update RELEASES in test/support/etcd.ts").toEqual(RELEASE_LINES);
+  const outdated = RELEASES.filter((one) => compareReleases(one, newestPinned(minorVersion(one))!) < 0);
+  expect(outdated, "update RELEASES in test/support/etcd.ts").toEqual([]);
 });
 
 test("pinningAdvice: suggests a newer pinned release, but never an older one", () => {

@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { defineCluster, parseCluster } from "../../lib/cluster/define";
+import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
 import type { JsonSchema } from "../../lib/cluster/schema-issues";
 import { definitionJsonSchema, describedYaml } from "../support/definition-docs";
 import { VARIANTS } from "../support/definitions";
@@ -71,9 +72,9 @@ describe("examples", () => {
     expect(parseCluster(read(file), { file }).members.length).toBeGreaterThan(0);
   });
 
-  test.each(EXAMPLES)("%s sets etcd.release, unless it is local", (file) => {
+  test.each(["cluster.yaml", ...EXAMPLES])("%s pins the default release, unless it is local", (file) => {
     const { target, etcd } = parse(read(file)) as { target: string; etcd?: { release?: string } };
-    expect(etcd?.release === undefined).toBe(target === "local");
+    expect(etcd?.release).toBe(target === "local" ? undefined : DEFAULT_RELEASE);
   });
 
   test.each(EXAMPLES)("%s names its schema for editors", (file) => {

@@ -16,11 +16,13 @@ const TABLE = {
 
 const TABLE_FILE = "lib/cluster/etcd-releases.json";
 const withRelease = (release: string): string => `name: a\netcd:\n  release: ${release} # a comment\n`;
+const withChecksums = (release: string, { amd64, arm64 }: ReturnType<typeof sums>): string =>
+  `${withRelease(release)}  sha256:\n    amd64: ${amd64}\n    arm64: ${arm64}\n`;
 const CHECKOUT = {
   [TABLE_FILE]: JSON.stringify(TABLE),
   "cluster.yaml": withRelease("3.6.2"),
   "examples/nested/cluster.yaml": withRelease("3.7.9"),
-  "examples/cluster-full.yaml": withRelease("3.6.0"),
+  "examples/cluster-full.yaml": withChecksums("3.6.0", sums("3")),
   "examples/local.yaml": "name: a\n",
 };
 
@@ -90,10 +92,10 @@ test("pin-releases: finds the releases of a new minor version, and fails if it h
   expect((await pinReleases({}, files)).code).toBe(1);
 });
 
-test("pin-releases: raises etcd.release in our definitions, within its minor version", async () => {
+test("pin-releases: raises etcd.release and etcd.sha256 in our definitions, within its minor version", async () => {
   const { read } = await pinReleases({ "3.6.3": 200, "3.7.10": 200 });
   expect(read("cluster.yaml")).toBe(withRelease("3.6.3"));
   expect(read("examples/nested/cluster.yaml")).toBe(withRelease("3.7.10"));
-  for (const file of ["examples/cluster-full.yaml", "examples/local.yaml"] as const)
-    expect(read(file)).toBe(CHECKOUT[file]);
+  expect(read("examples/cluster-full.yaml")).toBe(withChecksums("3.6.3", sums("a")));
+  expect(read("examples/local.yaml")).toBe(CHECKOUT["examples/local.yaml"]);
 });

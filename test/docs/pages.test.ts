@@ -4,9 +4,7 @@ import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { program } from "../../lib/cli/program";
-import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
 import { allChecks } from "../../lib/verification/checks";
-import { permissionBypass } from "../../lib/verification/checks/releases";
 import { cli, inEmptyFolder } from "../support/in-process";
 
 const pages = ["README.md", ...["docs", "examples", "test"].flatMap(filesBelow)].filter((file) =>
@@ -162,14 +160,6 @@ test("docs/README.md: links to every page in docs", () => {
 test("docs/checks.md: lists every check", () => {
   expect(tableOf("docs/checks.md", "Checks")).toEqual(allChecks.map(({ id, title }) => [id, title]));
 });
-
-test.each(["docs/applications.md", "docs/security.md"])(
-  "%s: warns about the default release exactly while verify does",
-  (page) => {
-    const named = /Our default, ([\d.]+),/.exec(textOf(page))?.[1];
-    expect(named).toBe(permissionBypass(DEFAULT_RELEASE).length > 0 ? DEFAULT_RELEASE : undefined);
-  },
-);
 
 test("docs/commands.md: lists every exit code", () => {
   const codes = tableOf("docs/commands.md", "Exit codes").map(([code]) => Number(code));

@@ -18,7 +18,7 @@ import { setUp } from "./support/backup-cluster";
 const nameAt = (time: string): string => `${time}0500Z_r1_k1_v3.6.17_etcd-9.db.gz`;
 
 describe.skipIf(!isRoot)("etcd-backup", { timeout: HANG_MS }, () => {
-  test("stores a private backup that etcd 3.5 and 3.6 can restore, even with a default ACL", async () => {
+  test("stores a private backup that etcd 3.6 and 3.7 can restore, even with a default ACL", async () => {
     for (const binaries of await etcdBinaries()) {
       const { cluster, folder, run } = await setUp({ binaries });
       await cluster.etcdctl(["put", "a", "1", "--command-timeout=60s"]);

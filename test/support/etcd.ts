@@ -1,6 +1,6 @@
 /**
- * etcd binaries for tests: the latest release of each supported minor version, and 3.4 from Debian to test commands
- * with old clusters. They are downloaded or built once per machine, and kept in the cache.
+ * etcd binaries for tests: the default release, the newest patch of each supported minor version, and 3.4 from Debian
+ * to test commands with old clusters. They are downloaded or built once per machine, and kept in the cache.
  */
 import { access, mkdir, rename, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -14,17 +14,20 @@ import { resolveEtcd, resolveProgram } from "../../lib/binaries/resolve-etcd";
 import { cachedTarball } from "../../lib/binaries/tarball";
 import {
   checksumsUrl,
+  DEFAULT_RELEASE,
   minorVersion,
   pinnedSha256,
   tarballName,
   tarballUrl,
   type Architecture,
+  type ReleaseLine,
 } from "../../lib/cluster/etcd-release";
 import { runProgram } from "../../lib/common/run-program";
+import { areAllRun } from "./skip";
 import { LIFETIME_MS } from "./timeouts";
 
 export interface TestEtcd {
-  /** The release that `etcd --version` prints, e.g. `3.6.17`. */
+  /** The release that `etcd --version` prints, e.g. `3.7.3`. */
   readonly release: string;
   readonly etcd: string;
   readonly etcdctl: string;
@@ -34,25 +37,30 @@ export interface TestEtcd {
   readonly architecture?: Architecture;
 }
 
-/** The latest release of each supported minor version, oldest first. */
+/** The newest patch of each supported minor version, oldest first. */
 export const RELEASES = ["3.5.37", "3.6.18", "3.7.5"] as const;
-const DEFAULT_RELEASE = RELEASES[1];
+/** The releases of the integration tests, which upgrade and downgrade between them. A build can take minutes. */
+const CI_RELEASES = [newestRelease("3.6"), DEFAULT_RELEASE];
 const PROGRAMS = ["etcd", "etcdctl", "etcdutl"] as const;
 /** The last Debian release with etcd 3.4. */
 const OLDER_SUITE = "bookworm";
 
-/** etcd 3.5, 3.6 and, only in the drills, 3.7, in this order. A build of each can take minutes. */
+/** Returns the newest patch of a minor version, even if the package does not have its checksums. */
+export function newestRelease(line: ReleaseLine): string {
+  return RELEASES.find((release) => minorVersion(release) === line)!;
+}
+
+/** The binaries of {@link RELEASES} in the drills, and otherwise of {@link CI_RELEASES}, oldest first. */
 export async function etcdBinaries(): Promise<TestEtcd[]> {
   const binaries: TestEtcd[] = [];
-  const releases = process.env["DRILLS"] === "all" ? RELEASES : RELEASES.slice(0, 2);
-  for (const release of releases) binaries.push(await etcdOfRelease(release));
+  for (const release of areAllRun ? RELEASES : CI_RELEASES) binaries.push(await etcdOfRelease(release));
   return binaries;
 }
 
 /** The folder with the etcd of the quick tests (quick-setup.ts) and of `npm run lab`. */
 export const QUICK_ETCD_VARIABLE = "CDKTF_ETCD_TEST_ETCD";
 
-/** The etcd that most tests use: 3.6. In quick tests, it is the one that `up` would use, and may be 3.5 or 3.7. */
+/** The etcd that most tests use: the default release. In quick tests, it is whichever one `up` would use. */
 export function defaultEtcd(): Promise<TestEtcd> {
   const folder = process.env[QUICK_ETCD_VARIABLE];
   return folder === undefined ? etcdOfRelease(DEFAULT_RELEASE) : binariesIn(folder);
@@ -76,7 +84,7 @@ export async function linkPrograms(etcd: TestEtcd, folder: string): Promise<void
   for (const name of PROGRAMS) if (etcd[name] !== undefined) await symlink(etcd[name], join(folder, name));
 }
 
-/** etcd 3.6 for a virtual machine. It may not run on this one. */
+/** The default release for a virtual machine. It may not run on this one. */
 export async function etcdFor(architecture: Architecture): Promise<TestEtcd> {
   if (architecture === hostArchitecture()) return defaultEtcd();
   const folder = join(testCache(), "releases", `${DEFAULT_RELEASE}-${architecture}`);
@@ -91,8 +99,13 @@ export async function olderEtcd(): Promise<TestEtcd> {
   return binariesIn(folder);
 }
 
-/** Returns the binaries of an exact release, such as one with a known flaw. */
+/**
+ * Returns the binaries of an exact release, such as one with a known flaw.
+ * @throws Error if a test outside the drills asks for a release that CI does not build
+ */
 export async function etcdOfRelease(release: string): Promise<TestEtcd> {
+  if (!areAllRun && !CI_RELEASES.includes(release)) throw new Error(`only drills can use etcd ${release}`);
+
   const folder = join(testCache(), "releases", release);
   await ensureRelease(release, folder, hostArchitecture());
   return binariesIn(folder);

@@ -8,18 +8,17 @@ import type { Changes } from "../../lib/operations/phases/plan";
 import { endGroup, type CliResult, type RunningCli } from "./captured-program";
 import { CLI, STACK } from "./cli";
 import type { Definition, Driver, Member } from "./drivers/driver";
-import type { TestEtcd } from "./etcd";
+import { defaultEtcd, etcdOfRelease } from "./etcd";
 import { printed } from "./lab/ssh/expectations";
 import { WriteLoad } from "./load/write-load";
 import { expectSuccess, succeeds } from "./succeeds";
 import { SLOW_MS } from "./timeouts";
 
-export type Release = "3.5" | "3.6" | "3.7";
-
 export interface Edit {
   readonly members?: readonly Member[];
   readonly settings?: SettingsInput;
-  readonly release?: Release;
+  /** An exact release. @default - that of the previous edit, and at first the default release */
+  readonly release?: string;
   readonly auth?: boolean | undefined;
 }
 
@@ -39,15 +38,13 @@ export class Testbed {
   private readonly definitions: Definition[] = [];
   private load: WriteLoad | undefined;
 
-  constructor(
-    readonly driver: Driver,
-    private readonly releases: readonly TestEtcd[],
-  ) {}
+  constructor(readonly driver: Driver) {}
 
   /** Changes `cluster.yaml`. Other keys keep their values. */
   async edit({ release, ...changes }: Edit): Promise<void> {
-    const old = this.definitions.at(-1) ?? { members: [], etcd: this.etcdOf("3.6") };
-    this.definitions.push({ ...old, ...changes, ...(release && { etcd: this.etcdOf(release) }) });
+    const old = this.definitions.at(-1) ?? { members: [], etcd: await defaultEtcd() };
+    const etcd = release === undefined ? old.etcd : await etcdOfRelease(release);
+    this.definitions.push({ ...old, ...changes, etcd });
     await this.driver.define(this.definition);
   }
 
@@ -155,7 +152,8 @@ export class Testbed {
     const { caFile, certFile, keyFile } = driver.tls;
     const endpoints = driver.endpoints(definition.members).join();
     const options = `--endpoints=${endpoints} --cacert=${caFile} --cert=${certFile} --key=${keyFile}`;
-    const etcdctl = `etcdctl() { "${this.etcdOf("3.6").etcdctl}" ${options} --command-timeout=60s "$@"; }`;
+    const { etcdctl: program } = await defaultEtcd();
+    const etcdctl = `etcdctl() { "${program}" ${options} --command-timeout=60s "$@"; }`;
     const words = ["/bin/sh", "-euc", `${etcdctl}\n${commands}`];
     const { stdout } = await expectSuccess(driver.start(words).result);
     return stdout;
@@ -208,10 +206,6 @@ export class Testbed {
 
   private get definition(): Definition {
     return this.definitions.at(-1)!;
-  }
-
-  private etcdOf(minor: Release): TestEtcd {
-    return this.releases.find(({ release }) => release.startsWith(`${minor}.`))!;
   }
 
   private startUntil(args: readonly string[], signal: NodeJS.Signals, moment: Moment): RunningCli {

@@ -1,15 +1,15 @@
 /** The flaw that etcd 3.5.37 and 3.6.18 have fixed: a read with an empty `range_end` passes the permissions. */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { hostArchitecture } from "../../lib/binaries/etcd-source";
 import { ClusterClient } from "../../lib/client";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
-import { tarballName } from "../../lib/cluster/etcd-release";
+import { DEFAULT_RELEASE, tarballName } from "../../lib/cluster/etcd-release";
 import { pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject } from "../support/cli";
-import { etcdBinaries, etcdOfRelease } from "../support/etcd";
+import { etcdOfRelease, newestRelease, RELEASES } from "../support/etcd";
 import { releaseServer } from "../support/release-server";
 import { succeeds } from "../support/succeeds";
 import { STEP_MS } from "../support/timeouts";
@@ -41,10 +41,13 @@ function readAsApplication(project: CliProject): Promise<string[]> {
   );
 }
 
-/** Returns the `etcd` keys of the section that the warning names, with `checksum` for each placeholder. */
+/** Returns the `etcd` keys that the warning leads to, with `checksum` for each placeholder. */
 function documentedKeys(warning: string, checksum: string): NonNullable<ClusterDefinition["etcd"]> {
-  const [, heading, page = ""] = /see "(.+?)" in (\S+\.md)/.exec(warning) ?? [];
-  const section = readFileSync(page, "utf8").split(`## ${heading}\n`)[1] ?? "";
+  const sectionOf = (page: string, heading: string): string =>
+    readFileSync(page, "utf8").split(`## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
+  const [, heading = "", page = ""] = /see "(.+?)" in (\S+\.md)/.exec(warning) ?? [];
+  const [, title = "", linked = ""] = /\[(.+?)\]\((\w+\.md)#/.exec(sectionOf(page, heading)) ?? [];
+  const section = sectionOf(join(dirname(page), linked), title);
   const yaml = /```yaml\n([^`]+)/.exec(section)?.[1] ?? "";
   return (parse(yaml.replaceAll(/CHECKSUM_\w+/g, checksum)) as ClusterDefinition).etcd!;
 }
@@ -53,7 +56,7 @@ test(
   "verify: warns about the flaw of 3.6.17, and its advice removes both the flaw and the warning",
   { timeout: STEP_MS },
   async () => {
-    const [flawed, fixed] = [await etcdOfRelease("3.6.17"), await etcdOfRelease("3.6.18")];
+    const [flawed, fixed] = [await etcdOfRelease("3.6.17"), await etcdOfRelease(newestRelease("3.7"))];
     const project = await CliProject.create({ auth: true, local: { etcdPath: flawed.etcd } });
     await deploy(project);
 
@@ -70,7 +73,9 @@ test(
     // Without the tests' etcd in PATH, the release can come only from the mirror.
     await succeeds(project.run(["up"], { env: { PATH: process.env["PATH"] } }));
 
-    expect(mirror.requests).toEqual([`/v3.6.18/${tarballName("3.6.18", hostArchitecture()!)}`]);
+    expect(mirror.requests).toEqual([
+      `/v${fixed.release}/${tarballName(fixed.release, hostArchitecture()!)}`,
+    ]);
     expect(await project.succeeds("grant")).toContain("/app/");
     expect(await readAsApplication(project)).toEqual(["/app/a"]);
     expect(await project.succeeds("verify")).not.toContain(WARNING);
@@ -102,11 +107,14 @@ test("maintain: its lines install a newer patch from a mirror", { timeout: STEP_
   );
 });
 
-test.for([0, 1, 2])("tested release %i: has neither the flaw nor the warning", async (index) => {
-  const { etcd } = (await etcdBinaries())[index]!;
-  const project = await CliProject.create({ members: 1, auth: true, local: { etcdPath: etcd } });
-  await deploy(project);
+test.for([...new Set([DEFAULT_RELEASE, ...RELEASES])])(
+  "etcd %s: has neither the flaw nor the warning",
+  async (release) => {
+    const { etcd } = await etcdOfRelease(release);
+    const project = await CliProject.create({ members: 1, auth: true, local: { etcdPath: etcd } });
+    await deploy(project);
 
-  expect(await readAsApplication(project)).toEqual(["/app/a"]);
-  expect(await project.succeeds("verify")).not.toContain(WARNING);
-});
+    expect(await readAsApplication(project)).toEqual(["/app/a"]);
+    expect(await project.succeeds("verify")).not.toContain(WARNING);
+  },
+);

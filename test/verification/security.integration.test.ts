@@ -2,12 +2,11 @@ import { readdirSync, readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { EndpointProblem, MemberClient, parseEndpoints } from "../../lib/client";
 import { verify } from "../../lib/verification";
-import type { ClusterEndpoints } from "../../lib/verification/options";
 import * as handshakes from "../../lib/verification/probes/tls-handshake";
 import { CliProject, type RunOptions } from "../support/cli";
-import { defaultEtcd, etcdBinaries, olderEtcd } from "../support/etcd";
+import { defaultEtcd } from "../support/etcd";
 import { RawCluster, type RawClusterOptions } from "../support/raw-cluster";
-import { check, failedChecks } from "./support/reports";
+import { failedChecks } from "./support/reports";
 
 async function start(options: Partial<RawClusterOptions>): Promise<RawCluster> {
   const cluster = await RawCluster.start({ binaries: await defaultEtcd(), tls: {}, ...options });
@@ -29,25 +28,7 @@ async function followAdvice(project: CliProject, args: string[], options?: RunOp
   return result.output;
 }
 
-test("verify: sends no AuthStatus while a member runs 3.4, even if it is not checked or is down", async () => {
-  const [old, [binaries]] = [await olderEtcd(), await etcdBinaries()];
-  const cluster = await start({ binaryOf: (name) => (name === "etcd-3" ? old : binaries!).etcd });
-  const members = cluster.expectation.members.slice(0, 2);
-  const expectNoAuthStatus = async (endpoints: ClusterEndpoints): Promise<void> => {
-    const report = await verify({ ...endpoints, tls: cluster.tls, callTimeoutMs: 20_000 });
-    expect(check(report, "authentication").outcome).toBe("passed");
-    for (const { name } of members)
-      expect(await cluster.member(name).metrics()).toMatch(/^grpc_server_started_total.*"AuthStatus".* 0$/m);
-  };
-  await expectNoAuthStatus({ endpoints: cluster.endpoints });
-  await expectNoAuthStatus({ endpoints: cluster.endpoints.slice(0, 2) });
-  await expectNoAuthStatus({ expectation: { members, joining: cluster.expectation.members.slice(2) } });
-  await cluster.member("etcd-3").kill("SIGTERM");
-  await Promise.all(members.map(({ name }) => cluster.member(name).ready()));
-  await expectNoAuthStatus({ endpoints: cluster.endpoints });
-});
-
-test("AuthStatus: only one place sends it, which the test above covers", () => {
+test("AuthStatus: only one place sends it, which etcd-3.4.drills.ts covers", () => {
   const senders = ["lib", "templates"]
     .flatMap((folder) => readdirSync(folder, { recursive: true }).map((name) => `${folder}/${String(name)}`))
     .filter((file) => /\.(ts|hbs)$/.test(file))

@@ -71,7 +71,7 @@ export const etcdRules: readonly Rule[] = [
         yield issueAt(
           `etcd.sha256.${architecture}`,
           `must be ${pinned} for etcd ${release}, got "${given}"`,
-          "remove it; for your own build, also set etcd.downloadBaseUrl",
+          "change etcd.release and etcd.sha256 together, or remove etcd.sha256; for your own build, also set etcd.downloadBaseUrl",
         );
       }
     }

@@ -2,7 +2,7 @@ import { downloadTarball } from "../../binaries/fetch-tarball";
 import { findByName, membershipOf, type ClusterState } from "../../changes/cluster-state";
 import type { Step } from "../../changes/compare";
 import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
-import { errorsIn, exitCauseIn } from "../../changes/log-errors";
+import { adviceForOldEntries, errorsIn, exitCauseIn } from "../../changes/log-errors";
 import {
   DamagedDataError,
   RemovedMemberError,
@@ -210,7 +210,7 @@ export class SshMachines implements Machines {
     const files = new Map<string, string>();
     for (const [, { architecture, sha256 }] of unstaged) {
       const url = tarballUrl(release, architecture, downloadBaseUrl);
-      if (!files.has(sha256)) files.set(sha256, (await downloadTarball({ url, sha256 }, io)).file);
+      if (!files.has(sha256)) files.set(sha256, (await downloadTarball({ release, url, sha256 }, io)).file);
     }
     return files;
   }
@@ -229,7 +229,7 @@ export class SshMachines implements Machines {
       await Promise.all(
         unstaged.map(async ([host, { sha256 }]) => {
           io.onLine(`${host.label}: installing etcd ${fleet.cluster.etcd.release}`);
-          await host.run([["stage", sha256]], files.get(sha256));
+          await host.run([["stage", sha256, fleet.cluster.etcd.release]], files.get(sha256));
           this.staged.add(host);
         }),
       );
@@ -300,9 +300,12 @@ export class SshMachines implements Machines {
       : `${host.connection.command} sudo journalctl -u etcd`;
     const remedy = `see \`${logs}\`; fix the cause or undo the change in the definition, then run the same command again`;
 
+    const { release } = this.fleet.cluster.etcd;
+    const wayForward = adviceForOldEntries(errors, release);
+    if (wayForward !== undefined) return new ExternalError(message, { remedy: `${remedy}\n${wayForward}` });
     if (exitCauseIn(errors) === "removed") return new RemovedMemberError(message, { remedy });
     if (status === TIMED_OUT) return new ExternalError(message, { remedy: `${remedy}\n${WAIT_LONGER}` });
-    const isDamaged = dataRelease === this.fleet.cluster.etcd.release && exitCauseIn(errors) === "damage";
+    const isDamaged = dataRelease === release && exitCauseIn(errors) === "damage";
     return new (isDamaged ? DamagedDataError : ExternalError)(message, { remedy });
   }
 

@@ -18,8 +18,8 @@ interface Matrix {
 
 const MATRICES: readonly Matrix[] = [
   { title: "etcd 3.5", releaseIndex: 0, transport: "plain text", isFull: false },
-  { title: "etcd 3.6", releaseIndex: 1, transport: "mTLS", isFull: true },
-  { title: "etcd 3.7", releaseIndex: 2, transport: "mTLS", isFull: false },
+  { title: "etcd 3.6", releaseIndex: 1, transport: "mTLS", isFull: false },
+  { title: "etcd 3.7", releaseIndex: 2, transport: "mTLS", isFull: true },
 ];
 
 const timeoutMs = 120_000;

@@ -8,7 +8,6 @@
 import { beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
 import { awsDriver } from "../../support/drivers/aws";
-import { etcdBinaries } from "../../support/etcd";
 import { FILL_ABOVE_LIMIT } from "../../support/fill";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { Lab } from "../../support/lab/lab";
@@ -74,7 +73,7 @@ describe("scenarios on AWS", IN_LAB, () => {
   beforeAll(async () => {
     lab = await Lab.create();
     await useDeployPolicy(lab);
-    bed = new Testbed(awsDriver(lab), await etcdBinaries());
+    bed = new Testbed(awsDriver(lab));
     await bed.edit(DEFINITION);
     expect((await bed.succeeds(bed.up)).output).toContain("enabled authentication");
   }, STEP_MS);

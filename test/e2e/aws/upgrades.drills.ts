@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { OLDEST_PROVIDER_VERSION, PROVIDER_VERSION } from "../../support/aws-provider";
+import { awsDriver } from "../../support/drivers/aws";
 import { etcdBinaries, type TestEtcd } from "../../support/etcd";
 import { expectBooted, Lab } from "../../support/lab/lab";
 import { succeeds } from "../../support/succeeds";
@@ -64,6 +65,20 @@ describe("upgrades on AWS", IN_LAB, () => {
   });
 
   test("etcd 3.5: a member without data rejoins", () => runFaults(lab, replacedWithAnEmptyDisk));
+
+  test("up, roll and restore: refuse a new etcd.release with the checksum of the cached tarball", async () => {
+    const instances = () => awsDriver(lab).fingerprint();
+    const before = await instances();
+    await setKey(lab, ["etcd", "release"], releases[1]!.release);
+    for (const command of [["up"], ["roll", "--all"], ["restore"]]) {
+      const { code, output } = await lab.change(...command);
+      expect(code, output).toBe(2);
+      expect(output).toContain(`it is the checksum of a tarball with etcd-v${releases[0]!.release}-`);
+      expect(output).toContain("change etcd.release and etcd.sha256 together");
+    }
+    expect(await instances()).toEqual(before);
+    await setKey(lab, ["etcd", "release"], releases[0]!.release);
+  });
 
   test("up: continues the upgrade to etcd 3.6 after it was killed", () =>
     runFaults(lab, upgradeKilled(releases[1]!)));

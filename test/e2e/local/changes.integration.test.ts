@@ -1,12 +1,16 @@
 /** Changes a cluster while an application writes. Each `up` is killed halfway, and then run again. */
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { DEFAULT_RELEASE } from "../../../lib/cluster/etcd-release";
+import { newestRelease } from "../../support/etcd";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { LONG_MS, SLOW_MS } from "../../support/timeouts";
 import { ChangingCluster, type Definition } from "./support/changing-cluster";
 
+const PREVIOUS = newestRelease("3.6");
+
 let cluster: ChangingCluster;
 beforeAll(async () => {
-  cluster = await ChangingCluster.start({ members: 1, minor: "3.5" });
+  cluster = await ChangingCluster.start({ members: 1, release: PREVIOUS });
 }, SLOW_MS);
 afterAll(() => cluster?.dispose(), SLOW_MS);
 
@@ -14,11 +18,11 @@ describe("up", { timeout: LONG_MS }, () => {
   stopAfterFailure();
 
   test.each<[string, Definition]>([
-    ["1 → 3 members", { members: 3, minor: "3.5" }],
-    ["3 → 5 members, etcd 3.5 → 3.6", { members: 5, minor: "3.6" }],
+    ["1 → 3 members", { members: 3, release: PREVIOUS }],
+    ["3 → 5 members, and an upgrade to the default release", { members: 5, release: DEFAULT_RELEASE }],
     [
       "5 → 3 members, and a changed setting",
-      { members: 3, minor: "3.6", etcd: { settings: { snapshotCount: 5000 } } },
+      { members: 3, release: DEFAULT_RELEASE, etcd: { settings: { snapshotCount: 5000 } } },
     ],
   ])("%s: no acknowledged write is lost", (_title, definition) => cluster.change(definition));
 
@@ -39,6 +43,9 @@ describe("up", { timeout: LONG_MS }, () => {
     expect(code, output).toBe(0);
     await cluster.expectAllWrites();
   });
+
+  test("a downgrade from the default release: no acknowledged write is lost", () =>
+    cluster.change({ members: 3, release: PREVIOUS }));
 
   test("defrag: does not wait if the user has no access", async () => {
     const { project } = cluster;

@@ -1,7 +1,6 @@
 import { onTestFinished, test } from "vitest";
 import type { Target } from "../../../lib/cluster/cluster";
 import type { Driver } from "../../support/drivers/driver";
-import { etcdBinaries } from "../../support/etcd";
 import { Testbed, type Edit } from "../../support/testbed";
 import { LIFETIME_MS } from "../../support/timeouts";
 
@@ -49,7 +48,7 @@ export function rowsOn(target: Target, place: Tier | SshChain, scenarios: readon
 export function testScenarios(scenarios: readonly Scenario[], open: () => Promise<Driver> | Driver): void {
   for (const scenario of scenarios)
     test(scenario.title, { timeout: LIFETIME_MS }, async () => {
-      const bed = new Testbed(await open(), await etcdBinaries());
+      const bed = new Testbed(await open());
       onTestFinished(() => bed.stopWriting());
       await bed.edit(scenario.from);
       if (scenario.isNew !== true) {

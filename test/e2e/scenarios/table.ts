@@ -5,6 +5,7 @@
 import { expect } from "vitest";
 import { TRAITS } from "../../../lib/cluster/traits";
 import type { Member } from "../../support/drivers/driver";
+import { newestRelease } from "../../support/etcd";
 import type { Testbed } from "../../support/testbed";
 import { AUTHENTICATION } from "./authentication";
 import type { Scenario } from "./scenario";
@@ -179,12 +180,12 @@ const REFUSALS: readonly Scenario[] = [
   {
     title: "up: refuses etcd 3.5 → 3.7, even if all members get new names",
     on: { local: "drills" },
-    from: { ...ONE, release: "3.5" },
+    from: { ...ONE, release: newestRelease("3.5") },
     async run(bed) {
       for (const members of [["a"], ["a2"]] as const) {
-        await bed.edit({ members, release: "3.7" });
+        await bed.edit({ members, release: "3.7.3" });
         await bed.succeeds(ISSUE_CERTIFICATES);
-        expect(await bed.refuses(bed.up)).toMatch(/\b3\.6\b/);
+        expect(await bed.refuses(bed.up)).toMatch(/\b3\.6\b.*then to 3\.7\.4 or later, with its checksums/);
         await bed.undo();
       }
       await bed.expectAsDefined();
@@ -300,7 +301,7 @@ const REPAIRS: readonly Scenario[] = [
     from: THREE,
     async run(bed) {
       const isEnabled = async () => (await bed.statuses()).some((one) => one.downgradeInfo?.enabled);
-      await bed.edit({ release: "3.5" });
+      await bed.edit({ release: newestRelease("3.6") });
       await bed.interrupt(bed.up, "SIGKILL", /: (process \d+ stopped|restarting)/);
       await bed.undo();
       expect((await bed.run(["verify"])).stdout).toMatch(/downgrade/);

@@ -1,6 +1,7 @@
 /** The ssh target on three booted machines. The tests share one cluster and run in this order. */
 import * as faults from "../../support/lab/ssh/faults";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { DEFAULT_LINE } from "../../../lib/cluster/etcd-release";
 import { sshDriver } from "../../support/drivers/ssh";
 import { rowsOn, testScenarios } from "../scenarios/scenario";
 import { SCENARIOS } from "../scenarios/table";
@@ -123,6 +124,13 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
       THREE.map((name) => lab.endpoint(name)),
     );
     expect(await etcdctl(lab, "put", "greeting", "hello")).toBe("OK\n");
+  });
+
+  test("up, roll and restore: refuse a new etcd.release with the checksum of the cached tarball", async () => {
+    await lab.define({ keys: { release: `${DEFAULT_LINE}.999` } });
+    for (const command of [UP, ["roll", "--all", "--yes"], RESTORE])
+      expect(await refuses(lab, command)).toContain("change etcd.release and etcd.sha256 together");
+    await lab.define({ keys: {} });
   });
 
   test("up: changes a setting one member at a time, and only with confirmation", async () => {

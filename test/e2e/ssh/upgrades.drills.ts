@@ -1,13 +1,23 @@
 /** Upgrades and downgrades over SSH that need a repair. The tests share one cluster and run in this order. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { etcdBinaries, type TestEtcd } from "../../support/etcd";
+import { etcdBinaries, etcdOfRelease, type TestEtcd } from "../../support/etcd";
 import { labProblem } from "../../support/lab/image/requirements";
-import { etcdctl, expectRolled, interrupt, underLoad, up, UP } from "../../support/lab/ssh/expectations";
+import {
+  etcdctl,
+  expectRolled,
+  interrupt,
+  refuses,
+  RESTORE,
+  underLoad,
+  unitProperty,
+  up,
+  UP,
+} from "../../support/lab/ssh/expectations";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 
-describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_MS }, () => {
+describe.skipIf(labProblem() !== undefined)("etcd 3.5 to 3.7", { timeout: STEP_MS }, () => {
   stopAfterFailure();
 
   let lab: SshLab;
@@ -21,6 +31,11 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
   afterAll(() => lab?.dispose(), STEP_MS);
 
   const verifyOutput = async (): Promise<string> => (await lab.run("verify")).output.replaceAll(/\s+/g, " ");
+
+  async function expectRunning(release: string): Promise<void> {
+    for (const name of THREE)
+      expect(await lab.on(name, "/proc/$(systemctl show -P MainPID etcd)/exe --version")).toContain(release);
+  }
 
   test("verify: advises how to keep the members' release if the definition has a newer one", async () => {
     await lab.define({ etcd: etcd36! });
@@ -38,10 +53,7 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
     expect(await lab.succeeds("backup", "list", "--output", "json")).toContain(
       /saved (before-upgrade_\S+\.gz)/.exec(output)![1],
     );
-    for (const name of THREE)
-      expect(await lab.on(name, "/proc/$(systemctl show -P MainPID etcd)/exe --version")).toContain(
-        etcd36!.release,
-      );
+    await expectRunning(etcd36!.release);
   });
 
   test("verify: advises keeping the members' release if the definition has an older minor version", async () => {
@@ -75,6 +87,57 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 and 3.6", { timeout: STEP_
       await lab.on("etcd01", "flock /run/cdktf-etcd.change systemctl stop etcd");
       await up(lab);
     });
+    expect(await etcdctl(lab, "get", "colour"), "lost write").toBe("colour\ngreen\n");
+  });
+
+  test("up, roll and restore: refuse to abandon an upgrade with the checksum of the new release", async () => {
+    await lab.succeeds("backup", "take");
+    await lab.define({ etcd: etcd36! });
+    await interrupt(lab, UP, "started", "Ctrl-C");
+
+    await lab.define({ keys: { release: etcd35!.release } });
+    for (const reason of [`a tarball with etcd-v${etcd36!.release}-`, "has a wrong checksum"]) {
+      for (const command of [UP, ["roll", "--all", "--yes"], RESTORE]) {
+        const output = await refuses(lab, command);
+        expect(output).toContain(reason);
+        expect(output).toContain("change etcd.release and etcd.sha256 together");
+      }
+      await lab.shell("rm -rf cache/tarballs");
+    }
+
+    await lab.define({ etcd: etcd35!, keys: {} });
+    await up(lab);
+    await expectRunning(etcd35!.release);
+  });
+
+  test("up: stops no member if the etcd in a tarball is not the release in its folder's name", async () => {
+    const processes = () => Promise.all(THREE.map((name) => unitProperty(lab, name, "InvocationID")));
+    const before = await processes();
+    await lab.define({ etcd: { ...etcd36!, release: "3.5.999" } });
+    const { code, output } = await lab.run(...UP);
+    expect(code, output).toBeGreaterThan(0);
+    expect(output).toContain("the tarball has a different etcd than 3.5.999");
+    expect(await processes()).toEqual(before);
+  });
+
+  test("up: names the way back and the way forward if 3.7.3 cannot read the log", async () => {
+    await lab.define({ etcd: etcd36! });
+    await up(lab);
+
+    for (const [advice, release] of [
+      ["undo the change in the definition", etcd36!.release],
+      ["set etcd.release to 3.7.4 or later, with its checksums", "3.7.4"],
+    ] as const) {
+      await lab.define({ etcd: await etcdOfRelease("3.7.3") });
+      const { output } = await lab.run(...UP);
+      console.log(output);
+      expect(output).toContain("unmarshal should never fail");
+      expect(output).toContain(advice);
+
+      await lab.define({ etcd: await etcdOfRelease(release) });
+      await underLoad(lab, () => up(lab));
+      await expectRunning(release);
+    }
     expect(await etcdctl(lab, "get", "colour"), "lost write").toBe("colour\ngreen\n");
   });
 });

@@ -81,7 +81,7 @@ export class Lab {
 
   /**
    * Starts everything except the machines. The caller must dispose of it, even if a test fails.
-   * @param etcd the members' etcd. @default - etcd 3.6
+   * @param etcd the members' etcd. @default - the default release
    * @param sessionManager whether commands reach the members only through `aws ssm start-session`
    * @param base a definition to adapt to the lab, without Session Manager
    */

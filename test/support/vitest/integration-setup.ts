@@ -2,7 +2,7 @@ import type { TestProject } from "vitest/node" with { "resolution-mode": "import
 import { pythonWithMoto } from "../aws/python";
 import { PROVIDER_VERSION, providerFolder } from "../aws-provider";
 import { debianTool } from "../debian-tools";
-import { etcdBinaries, olderEtcd } from "../etcd";
+import { defaultEtcd, etcdBinaries, olderEtcd } from "../etcd";
 import { ensureHostPackages, labProblem } from "../lab/image/requirements";
 import { rootFileSystem } from "../lab/image/root-file-system";
 import { Reaper } from "../reaper";
@@ -27,14 +27,13 @@ export default async function setup(project: TestProject): Promise<() => Promise
   // Fails before the downloads if Terraform is not installed.
   terraformBinary();
   await Promise.all([
-    etcdBinaries(),
-    olderEtcd(),
+    etcdBinaries().then(defaultEtcd),
     pythonWithMoto(),
     ruff(),
     providerFolder(PROVIDER_VERSION),
     machineImage(),
     ...(["shellcheck", "cloud-init", "systemd-analyze", "prometheus"] as const).map(debianTool),
-    ...(areAllRun ? [debianTool("prometheus-node-exporter")] : []),
+    ...(areAllRun ? [olderEtcd(), debianTool("prometheus-node-exporter")] : []),
   ]);
   // On a developer's machine, other processes start and end during the run.
   const isAlone = isCi && labProblem() === undefined;

@@ -9,7 +9,7 @@ import { temporaryFolder } from "../temporary-folder";
 /** Finds etcd before the first test, so that a download does not count against a test's time limit. */
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const found = await etcdOfUp().catch(exitWithRemedy);
-  // CI must not skip tests, so it builds etcd 3.6 if `up` cannot download it.
+  // CI must not skip tests, so it builds the default release if `up` cannot download it.
   const isTooOld = isCi && compareReleases(found.release, "3.6.0") < 0;
   const chosen = isTooOld ? await defaultEtcd() : found;
   console.error(`testing with etcd ${chosen.release}: ${chosen.etcd}`);

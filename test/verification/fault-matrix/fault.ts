@@ -7,8 +7,8 @@ export interface Fault {
   readonly title: string;
   /** @default - both */
   readonly transport?: Transport;
-  /** Indexes of the etcd releases to test, 0 is the oldest. @default - all */
-  readonly releases?: readonly number[];
+  /** Minor versions of etcd to test, such as `3.6`. @default - all */
+  readonly lines?: readonly string[];
   /** Causes the fault, and waits until it has taken effect. */
   readonly inject: (setup: FaultSetup) => Promise<InjectedFault>;
 }

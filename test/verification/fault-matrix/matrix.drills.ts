@@ -1,5 +1,9 @@
 import { describe } from "vitest";
+import { DEFAULT_RELEASE } from "../../../lib/cluster/etcd-release";
+import { RELEASES } from "../../support/etcd";
+import { isPageWritten } from "../../support/report-table";
 import { describeMatrix } from "./matrix";
 
-for (const [index, title] of ["etcd 3.5", "etcd 3.6", "etcd 3.7"].entries())
-  describe(title, () => describeMatrix(title, index));
+// README.md has one table for each minor version.
+const releases = isPageWritten ? RELEASES : new Set([...RELEASES, DEFAULT_RELEASE]);
+for (const release of releases) describe(`etcd ${release}`, () => describeMatrix(release));

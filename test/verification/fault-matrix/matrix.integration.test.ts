@@ -1,3 +1,4 @@
+import { DEFAULT_RELEASE } from "../../../lib/cluster/etcd-release";
 import { describeMatrix } from "./matrix";
 
-describeMatrix("etcd 3.6", 1);
+describeMatrix(DEFAULT_RELEASE);

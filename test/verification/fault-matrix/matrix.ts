@@ -1,33 +1,31 @@
 import { afterAll, beforeAll, describe, test, vi } from "vitest";
-import { etcdBinaries } from "../../support/etcd";
+import { DEFAULT_RELEASE, minorVersion } from "../../../lib/cluster/etcd-release";
+import { etcdOfRelease } from "../../support/etcd";
 import { filterProblem } from "../../support/network/packet-filter";
 import { isPageWritten } from "../../support/report-table";
 import { areAllRun } from "../../support/skip";
 import type { Fault } from "./fault";
 import { families } from "./faults";
-import { releaseFaults } from "./faults/releases";
 import { expectFindings } from "./support/findings";
 import { FaultRecord } from "./support/record";
 import { ALLOWED_WHEN_HEALTHY, callTimeoutMs, FaultSetup } from "./support/setup";
 
-/** The index of etcd 3.6, which most tests use. */
-const DEFAULT_RELEASE = 1;
-
 /**
  * Injects faults into a cluster with TLS and one without, in parallel. After each fault, the clusters must recover.
- * Releases other than 3.6 are tested with one fault of each kind, except for README.md. With 3.6,
- * CI tests each fault once, with TLS if possible. The drills add plain text for the faults that can have both.
+ * With the default release, CI tests each fault once, with TLS if possible, and the drills add plain text for the
+ * faults that can have both. Other releases are tested with one fault of each kind, except for README.md.
  */
-export function describeMatrix(title: string, releaseIndex: number): void {
-  const record = new FaultRecord(title);
+export function describeMatrix(release: string): void {
+  const line = minorVersion(release);
+  const record = new FaultRecord(`etcd ${line}`);
   const setups: FaultSetup[] = [];
   let passed = 0;
 
-  const isSplit = releaseIndex === DEFAULT_RELEASE && !isPageWritten;
+  const isSplit = release === DEFAULT_RELEASE && !isPageWritten;
   const ownTransport = areAllRun ? "plain text" : "mTLS";
   const selected = Object.entries(families)
     .map(([family, faults]) => {
-      const possible = faults.filter(({ releases }) => releases?.includes(releaseIndex) ?? true);
+      const possible = faults.filter(({ lines }) => lines?.includes(line) ?? true);
       if (isSplit) return [family, possible.filter(isInThisRun)] as const;
       return [family, isPageWritten ? possible : possible.slice(0, 1)] as const;
     })
@@ -36,7 +34,7 @@ export function describeMatrix(title: string, releaseIndex: number): void {
   beforeAll(async () => {
     // Skipping these tests would go unnoticed.
     if (filterProblem !== undefined) throw new Error(filterProblem);
-    const binaries = (await etcdBinaries())[releaseIndex]!;
+    const binaries = await etcdOfRelease(release);
     record.release = binaries.release;
     setups.push(await FaultSetup.prepare("plain text", binaries), await FaultSetup.prepare("mTLS", binaries));
     await Promise.all(setups.map((setup) => setup.recover()));
@@ -48,7 +46,7 @@ export function describeMatrix(title: string, releaseIndex: number): void {
     if (isPageWritten && passed === total) await record.write();
   });
 
-  describe.each(selected)(`verify on ${title}: %s faults`, (_family, faults) => {
+  describe.each(selected)(`verify on etcd ${release}: %s faults`, (_family, faults) => {
     test.each(faults)("$title", async (fault) => {
       const transport = fault.transport ?? (isSplit ? ownTransport : undefined);
       const used = setups.filter(({ isTls }) => transport === undefined || (transport === "mTLS") === isTls);
@@ -62,9 +60,8 @@ export function describeMatrix(title: string, releaseIndex: number): void {
   });
 }
 
-/** The faults with mixed releases need etcd 3.7, which only the drills have. */
 function isInThisRun(fault: Fault): boolean {
-  return areAllRun ? fault.transport === undefined : !releaseFaults.includes(fault);
+  return !areAllRun || fault.transport === undefined;
 }
 
 async function testFault(fault: Fault, setup: FaultSetup, record: FaultRecord): Promise<void> {

@@ -1,6 +1,6 @@
 /** What to report when the etcd of a local member has exited. */
 import { relative } from "node:path";
-import { exitCauseIn, lastErrors, type ExitCause } from "../../../changes/log-errors";
+import { adviceForOldEntries, exitCauseIn, lastErrors, type ExitCause } from "../../../changes/log-errors";
 import { DamagedDataError, RemovedMemberError } from "../../../changes/machines";
 import { compareReleases, minorVersion } from "../../../cluster/etcd-release";
 import { quotedCommand } from "../../../common/advice";
@@ -52,12 +52,15 @@ export function exitError(folder: MemberFolder, { how, release, logOffset }: Exi
   const message = `member "${folder.memberName}": etcd exited ${how}${errors.map((line) => `\n    ${line}`).join("")}`;
 
   const cause = exitCauseIn(errors);
+  const wayForward = adviceForOldEntries(errors, release);
+  const more = wayForward === undefined ? log : `${wayForward}\n${log}`;
   if (previous !== undefined && errors.length > 0 && (cause ?? "damage") === "damage") {
     // A failed upgrade can be rolled back, because etcd keeps the data format until all members are upgraded.
     return new ExternalError(message, {
-      remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, set etcd.release to ${previous} and run ${quotedCommand("up")}\n${log}`,
+      remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, set etcd.release to ${previous} and run ${quotedCommand("up")}\n${more}`,
     });
   }
+  if (wayForward !== undefined) return new ExternalError(message, { remedy: more });
 
   const remedy = cause === undefined ? log : `${ADVICE[cause](folder)}\n${log}`;
   if (cause === "removed") return new RemovedMemberError(message, { remedy });

@@ -22,7 +22,7 @@ const HARMFUL: readonly [title: string, edit: Changes, errors: readonly string[]
   ],
   [
     "reorder members, or skip a minor version",
-    { members: named("etcd-0", "etcd-2", "etcd-1"), release: "3.8.0" },
+    { members: named("etcd-0", "etcd-2", "etcd-1"), release: "3.9.0" },
     [
       "- { name: etcd-2, address: 10.40.2.10 }\n    - { name: etcd-1, address: 10.40.1.10 }",
       "etcd supports one minor version at a time",

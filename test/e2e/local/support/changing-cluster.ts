@@ -2,13 +2,13 @@ import { join } from "node:path";
 import { expect, vi } from "vitest";
 import { OPERATOR, pkiLayout } from "../../../../lib/cluster/pki-layout";
 import { CliProject, type ProjectOptions } from "../../../support/cli";
-import { etcdBinaries } from "../../../support/etcd";
+import { etcdOfRelease } from "../../../support/etcd";
 import { WriteLoad } from "../../../support/load/write-load";
 import { SLOW_MS } from "../../../support/timeouts";
 
 export interface Definition extends ProjectOptions {
   readonly members: number;
-  readonly minor: "3.5" | "3.6" | "3.7";
+  readonly release: string;
 }
 
 /** A local cluster with authentication, which is changed while an application writes. */
@@ -49,6 +49,7 @@ export class ChangingCluster {
     await define(project, afterKill);
     this.output += killed.output() + (await project.succeeds("up"));
     expect(Object.keys(project.pids())).toHaveLength(afterKill.members);
+    for (const { release } of Object.values(project.running())) expect(release).toBe(afterKill.release);
     expect(await project.succeeds("up", "--dry-run")).toContain("no changes");
     this.load.setEndpoints(project.endpoints(afterKill.members));
     await this.expectAllWrites();
@@ -65,7 +66,7 @@ export class ChangingCluster {
   }
 }
 
-async function define(project: CliProject, { minor, ...options }: Definition): Promise<void> {
-  const { etcd } = (await etcdBinaries()).find(({ release }) => release.startsWith(minor))!;
+async function define(project: CliProject, { release, ...options }: Definition): Promise<void> {
+  const { etcd } = await etcdOfRelease(release);
   await project.define({ ...options, auth: true, local: { etcdPath: etcd } });
 }

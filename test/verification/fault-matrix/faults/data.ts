@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { onTestFailed, vi } from "vitest";
+import { DEFAULT_LINE } from "../../../../lib/cluster/etcd-release";
 import { replaceInDatabase } from "../../../support/corruption";
 import type { RawMember } from "../../../support/raw-cluster";
 import { writeBytes } from "../../support/gateway";
@@ -66,7 +67,7 @@ export const dataFaults: readonly Fault[] = [
   },
   {
     title: "a member's disk is slow",
-    releases: [1],
+    lines: [DEFAULT_LINE],
     transport: "plain text",
     inject: async (setup) => {
       const etcd = join(await setup.newFolder(), "etcd");
@@ -89,7 +90,7 @@ export const dataFaults: readonly Fault[] = [
   {
     // Only for one release, because it writes a hundred megabytes.
     title: "a database is fragmented",
-    releases: [1],
+    lines: [DEFAULT_LINE],
     transport: "plain text",
     inject: async (setup) => {
       const cluster = await setup.startCluster({ size: 1 });

@@ -1,4 +1,5 @@
 import { expect } from "vitest";
+import { RELEASE_LINES } from "../../../../lib/cluster/etcd-release";
 import { etcdBinaries } from "../../../support/etcd";
 import type { Fault } from "../fault";
 
@@ -6,7 +7,7 @@ import type { Fault } from "../fault";
 export const releaseFaults: readonly Fault[] = [
   {
     title: "an upgrade was not finished",
-    releases: [0, 1],
+    lines: RELEASE_LINES.slice(0, -1),
     inject: async (setup) => {
       const all = await etcdBinaries();
       const next = all[all.findIndex(({ release }) => release === setup.binaries.release) + 1];
