@@ -21,7 +21,7 @@ export interface Patch {
 export interface PatchSearch {
   /** The newest patch that was found; undefined if none was. */
   readonly newest: Patch | undefined;
-  /** Why the search may have missed a later patch, e.g. a timeout; undefined if it was complete. */
+  /** Why the search may have missed a later patch, e.g. a timeout or no `SHA256SUMS` at all; otherwise undefined. */
   readonly problem: string | undefined;
 }
 
@@ -51,7 +51,8 @@ export async function findNewerPatch(
   let newest: Patch | undefined;
   let problem: string | undefined;
 
-  for (let patch = current + 1; patch <= lastKnown + MISSING_IN_A_ROW; patch += 1) {
+  // The search starts with the release itself, to recognize a mirror that has no such files.
+  for (let patch = current; patch <= lastKnown + MISSING_IN_A_ROW; patch += 1) {
     try {
       newest = await fetchPatch(`${line}.${patch}`, downloadBaseUrl, stop);
       lastKnown = Math.max(lastKnown, patch);
@@ -60,13 +61,14 @@ export async function findNewerPatch(
       signal.throwIfAborted();
       if (!(error instanceof ExternalError)) throw error;
       if (timeout.aborted) {
-        return { newest, problem: `${downloadBaseUrl}: timed out after ${SEARCH_TIMEOUT_MS / 1000} s` };
+        problem = `${downloadBaseUrl}: timed out after ${SEARCH_TIMEOUT_MS / 1000} s`;
+        break;
       }
       // The search goes on after other errors too, because a mirror on S3 can deny access to a missing file.
-      if (!isNotFound(error)) problem ??= error.message;
+      if (patch === current || !isNotFound(error)) problem ??= error.message;
     }
   }
-  return { newest, problem };
+  return { newest: newest?.release === release ? undefined : newest, problem };
 }
 
 /** @throws ExternalError if the release's `SHA256SUMS` cannot be downloaded, or lacks an architecture */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { findNewerPatch } from "../../lib/binaries/newer-patch";
-import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
+import { newestPinned } from "../../lib/cluster/etcd-release";
 import {
   checksumServer,
   checksumsOf,
@@ -26,12 +26,19 @@ describe("findNewerPatch", () => {
     expect(await search({ "3.6.100": published, "3.7.0": published })).toEqual({
       newest: undefined,
       problem: undefined,
-      requested: ["3.6.101", "3.6.102", "3.6.103"],
+      requested: ["3.6.100", "3.6.101", "3.6.102", "3.6.103"],
     });
   });
 
+  test("reports a mirror that has no SHA256SUMS for the release either", async () => {
+    const { newest, problem } = await search({});
+    expect(newest).toBeUndefined();
+    expect(problem).toMatch(/v3\.6\.100\/SHA256SUMS: HTTP status 404$/);
+  });
+
   test("crosses a longer gap in a mirror, up to the releases that the package knows", async () => {
-    expect((await search({ [DEFAULT_RELEASE]: published }, "3.6.0")).newest?.release).toBe(DEFAULT_RELEASE);
+    const pinned = newestPinned("3.6")!;
+    expect((await search({ [pinned]: published }, "3.6.0")).newest?.release).toBe(pinned);
   });
 
   test("crosses a gap in a mirror that denies access to missing files", async () => {
@@ -47,7 +54,10 @@ describe("findNewerPatch", () => {
     ["YAML in place of a checksum", "x, auth: false  etcd-v3.6.101-linux-amd64.tar.gz", "is not a list"],
     ["too much data", "a".repeat(2_000_000), "larger than"],
   ])("names no patch for %s", async (_, body, reason) => {
-    const { newest, problem } = await search({ "3.6.101": (response) => response.end(body) });
+    const { newest, problem } = await search({
+      "3.6.100": published,
+      "3.6.101": (response) => response.end(body),
+    });
     expect(newest).toBeUndefined();
     expect(problem).toContain(reason);
   });
@@ -56,6 +66,6 @@ describe("findNewerPatch", () => {
     const interruption = new AbortController();
     const { url, requested } = await checksumServer({ other: () => interruption.abort(new Error("Ctrl-C")) });
     await expect(findNewerPatch("3.6.100", url, interruption.signal)).rejects.toThrow("Ctrl-C");
-    expect(requested).toEqual(["3.6.101"]);
+    expect(requested).toEqual(["3.6.100"]);
   });
 });

@@ -61,13 +61,22 @@ test("maintain: prints the lines for a newer patch, names the mirror, and change
 });
 
 test("maintain --strict: fails the search only for a newer patch", async () => {
-  const { url } = await useMirror({});
+  const { url } = await useMirror({ [later(0)]: published });
   const summary = `none after ${project.etcd.release} at ${url}`;
   expect(await strictSearch()).toMatchObject({ outcome: "ok", summary });
 
   await useMirror({ [later(1)]: published });
   const remedy = expect.stringContaining(`release: ${later(1)}`) as string;
   expect(await strictSearch()).toMatchObject({ outcome: "failed", problems: [{ remedy }] });
+});
+
+test("maintain --strict: skips the search if the mirror has no SHA256SUMS", async () => {
+  const { url } = await useMirror({});
+  expect(await strictSearch()).toMatchObject({
+    outcome: "skipped",
+    summary: `cannot search: ${url}/v${later(0)}/SHA256SUMS: HTTP status 404`,
+    problems: [],
+  });
 });
 
 test("maintain --strict: skips the search if the mirror is silent, and holds no lock meanwhile", async () => {
@@ -83,7 +92,7 @@ test("maintain --strict: skips the search if the mirror is silent, and holds no 
 });
 
 test("maintain: names the newest patch that it has found before the timeout", async () => {
-  await useMirror({ [later(1)]: published, other: silent });
+  await useMirror({ [later(0)]: published, [later(1)]: published, other: silent });
   expect(await project.succeeds("maintain")).toContain(`found the newer ${later(1)}; later ones may exist`);
 });
 
