@@ -1,4 +1,4 @@
-import { basename, resolve } from "node:path";
+import { resolve } from "node:path";
 import { TARBALL_VARIABLE, type TarballRequest } from "../cluster/bucket";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
@@ -35,7 +35,7 @@ export async function fetchTarball(
 ): Promise<void> {
   const target = resolve(file);
   if ((await sha256OfFile(target)) === request.sha256) {
-    await checkTopFolder(target, request.release, basename(file, ".tar.gz"));
+    await checkTopFolder(target, request.release, [file]);
     onLine(`${file}: already downloaded`);
     return;
   }

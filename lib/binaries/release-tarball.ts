@@ -1,9 +1,9 @@
 /** Checks that `etcd.sha256` belongs to `etcd.release`. The cache finds a tarball by its checksum alone. */
 import { basename } from "node:path";
 import type { Cluster } from "../cluster/cluster";
-import { checksumsUrl, releaseWithSha256 } from "../cluster/etcd-release";
-import { UsageError } from "../common/errors";
-import { oneLine } from "../common/messages";
+import { checksumsUrl, releaseWithSha256, tarballName } from "../cluster/etcd-release";
+import { tryOrUndefined, UsageError } from "../common/errors";
+import { joinOr, oneLine } from "../common/messages";
 import { readPart } from "../common/read-part";
 import { defaultCacheDir } from "./cache";
 import { ChecksumError } from "./download";
@@ -16,7 +16,7 @@ import {
 } from "./tarball";
 
 /** How much of a tarball to read for the name of its top folder, which is in the first entries. */
-const HEAD_BYTES = 64 * 1024;
+const HEAD_BYTES = 4096;
 
 /**
  * Returns the archive of an etcd release from the cache, or downloads it.
@@ -34,49 +34,50 @@ export async function releaseTarball(release: string, request: CachedTarballOpti
     const orMirror = "\nif they are already set, the mirror or a proxy has sent a wrong file";
     throw mismatch(release, error.message, orMirror);
   });
-  await checkTopFolder(tarball.file, release, basename(url, ".tar.gz"));
+  await checkTopFolder(tarball.file, release, [url]);
   return tarball;
 }
 
 /**
- * Compares the definition's checksums with the pinned releases and the cached tarballs. Downloads nothing.
+ * Compares the definition's checksums with the tarballs in the cache. Downloads nothing.
  *
  * @throws UsageError if a checksum belongs to a different release
  */
 export async function checkChecksums({ release, sha256 }: Cluster["etcd"]): Promise<void> {
   if (release === undefined) return;
+  // The checksum for an architecture that no member has may be a copy of the other one.
+  const names = [tarballName(release, "amd64"), tarballName(release, "arm64")];
 
   for (const checksum of Object.values(sha256)) {
-    const pinned = releaseWithSha256(checksum);
-    if (pinned === release) continue;
-    if (pinned !== undefined) throw mismatch(release, `it is the checksum of etcd ${pinned}`);
-
+    if (releaseWithSha256(checksum) === release) continue;
     const file = tarballPath({ cacheDir: defaultCacheDir(), sha256: checksum });
-    if ((await sha256OfFile(file)) === checksum) await checkTopFolder(file, release, `etcd-v${release}-`);
+    if ((await sha256OfFile(file)) === checksum) await checkTopFolder(file, release, names);
   }
 }
 
 /**
- * Checks the name of a tarball's top folder, from which `etcd-install` unpacks etcd on AWS.
+ * Checks that a tarball's top folder is named after the tarball, as `etcd-install` requires on AWS.
  *
- * @throws UsageError if it does not start with `prefix`
+ * @param names the names or URLs that the tarball may have
+ * @throws UsageError if it has a different folder
  */
-export async function checkTopFolder(file: string, release: string, prefix: string): Promise<void> {
+export async function checkTopFolder(file: string, release: string, names: readonly string[]): Promise<void> {
   const { Parser } = await import("tar");
-  const paths: string[] = [];
+  const found: string[] = [];
   const parser = new Parser({
     onReadEntry: (entry) => {
-      paths.push(entry.path);
+      found.push(entry.path.split("/")[0]!);
       entry.resume();
     },
   });
+  const head = readPart(file, 0, HEAD_BYTES);
   // A file that is not a tarball has no entries.
-  parser.on("error", () => undefined).write(readPart(file, 0, HEAD_BYTES));
-  if (paths.some((path) => path.startsWith(prefix))) return;
+  tryOrUndefined(() => parser.on("error", () => undefined).write(head));
 
-  const folder = paths[0]?.split("/")[0];
-  const owner = folder === undefined ? "a file that is not a tarball" : `a tarball with ${oneLine(folder)}`;
-  throw mismatch(release, `it is the checksum of ${owner}`);
+  const expected = names.map((name) => basename(name, ".tar.gz"));
+  if (found.some((folder) => expected.includes(folder))) return;
+  if (found[0] === undefined) throw mismatch(release, "its file is not a tarball");
+  throw mismatch(release, `its tarball has the folder "${oneLine(found[0])}", not ${joinOr(expected)}`);
 }
 
 function mismatch(release: string, reason: string, otherCause = ""): UsageError {

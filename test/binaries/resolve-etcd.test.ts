@@ -174,7 +174,7 @@ test("release: a tarball with a wrong checksum or release is rejected, and not u
   };
   const otherSum = { ...pinned(), sha256: { [ARCHITECTURE]: wrong } };
   await expectRefusal(otherSum, `sha256 is ${server.sha256}, expected ${wrong}`);
-  await expectRefusal(pinned("3.9.1"), `etcd 3.9.1: it is the checksum of a tarball with etcd-v${RELEASE}-`);
+  await expectRefusal(pinned("3.9.1"), `etcd 3.9.1: its tarball has the folder "etcd-v${RELEASE}-`);
   for (const release of [RELEASE, "3.9.1"])
     expect(existsSync(join(cacheDir, "release", release))).toBe(false);
   expect(unfinished()).toEqual([]);

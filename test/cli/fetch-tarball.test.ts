@@ -112,8 +112,10 @@ describe("aws fetch-tarball: etcd.sha256 of a different file", () => {
 
   test.each([
     ["a different release", OTHER_RELEASE, "etcd-v3.7.5-linux-arm64"],
-    ["a release that starts with the same digits", tarballWith("etcd-v3.6.140-linux-arm64"), "3.6.140"],
+    ["a folder with a suffix", tarballWith(`etcd-v${RELEASE}-linux-arm64-fips`), "-fips"],
     ["a different architecture", tarballWith(`etcd-v${RELEASE}-linux-amd64`), "linux-amd64"],
+    ["a zstd file", Buffer.from(`28b52ffd${"00".repeat(999)}`, "hex"), "not a tarball"],
+    ["20 MB of zeros", gzipSync(Buffer.alloc(20e6)), "not a tarball"],
     ["a web page", Buffer.from("Please log in"), "not a tarball"],
     ["a damaged archive", Buffer.concat([CONTENT.subarray(0, 10), Buffer.alloc(999, 255)]), "not a tarball"],
   ])("refuses %s, from the mirror and then from the cache", async (_, content, reason) => {

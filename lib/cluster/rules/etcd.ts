@@ -7,6 +7,7 @@ import {
   pinnedSha256,
   pinningAdvice,
   releaseLine,
+  releaseWithSha256,
 } from "../etcd-release";
 import { defaultArchitecture } from "../instance-types";
 import { effectiveSettings, isKnownTo, releasesThatKnow, SETTING_KEYS } from "../settings";
@@ -60,18 +61,26 @@ export const etcdRules: readonly Rule[] = [
     }
   },
   function* sha256MatchesRelease({ etcd }) {
-    // A custom mirror may have custom builds.
-    if (etcd.downloadBaseUrl !== DEFAULT_DOWNLOAD_BASE_URL) return;
     const { release } = etcd;
     if (release === undefined) return;
+    const remedy = "change etcd.release and etcd.sha256 together";
+    // A custom mirror may have custom builds.
+    const isOfficial = etcd.downloadBaseUrl === DEFAULT_DOWNLOAD_BASE_URL;
+
     for (const architecture of ["amd64", "arm64"] as const) {
       const given = etcd.sha256?.[architecture];
       const pinned = pinnedSha256(release, architecture);
-      if (given !== undefined && pinned !== undefined && given !== pinned) {
+      if (given === undefined || given === pinned) continue;
+
+      const path = `etcd.sha256.${architecture}`;
+      const owner = releaseWithSha256(given);
+      if (owner !== undefined && owner !== release) {
+        yield issueAt(path, `is the checksum of etcd ${owner}, not of ${release}`, remedy);
+      } else if (isOfficial && pinned !== undefined) {
         yield issueAt(
-          `etcd.sha256.${architecture}`,
+          path,
           `must be ${pinned} for etcd ${release}, got "${given}"`,
-          "change etcd.release and etcd.sha256 together, or remove etcd.sha256; for your own build, also set etcd.downloadBaseUrl",
+          `${remedy}, or remove etcd.sha256; for your own build, also set etcd.downloadBaseUrl`,
         );
       }
     }

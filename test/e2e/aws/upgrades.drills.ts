@@ -73,7 +73,7 @@ describe("upgrades on AWS", IN_LAB, () => {
     for (const command of [["up"], ["roll", "--all"], ["restore"]]) {
       const { code, output } = await lab.change(...command);
       expect(code, output).toBe(2);
-      expect(output).toContain(`it is the checksum of a tarball with etcd-v${releases[0]!.release}-`);
+      expect(output).toContain(`has the folder "etcd-v${releases[0]!.release}-`);
       expect(output).toContain("change etcd.release and etcd.sha256 together");
     }
     expect(await instances()).toEqual(before);

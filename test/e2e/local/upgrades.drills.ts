@@ -27,7 +27,7 @@ async function install(project: CliProject, etcd: Awaited<ReturnType<typeof keys
 }
 
 test.for([
-  ["back", newestRelease("3.6"), `set etcd.release to ${newestRelease("3.6")} and run`],
+  ["back", newestRelease("3.6"), `of etcd.sha256, set etcd.release to ${newestRelease("3.6")} and run`],
   ["forward", "3.7.4", "set etcd.release to 3.7.4 or later, with its checksums"],
 ] as const)(
   "up: names the way %s if 3.7.3 cannot read the log",
@@ -59,7 +59,7 @@ test("up, roll and restore: refuse the checksum of a different release", { timeo
   const pids = project.pids();
 
   await project.define({ etcd: { ...newer, sha256: old.sha256 } });
-  for (const reason of [`a tarball with etcd-v${old.release}-`, "has a wrong checksum"]) {
+  for (const reason of [`has the folder "etcd-v${old.release}-`, "has a wrong checksum"]) {
     for (const command of [["up"], ["roll", "--all"], ["restore"]]) {
       const { code, output } = await project.run([...command, "--yes"], WITHOUT_ETCD);
       console.log(output);

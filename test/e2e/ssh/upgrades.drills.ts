@@ -96,7 +96,7 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 to 3.7", { timeout: STEP_M
     await interrupt(lab, UP, "started", "Ctrl-C");
 
     await lab.define({ keys: { release: etcd35!.release } });
-    for (const reason of [`a tarball with etcd-v${etcd36!.release}-`, "has a wrong checksum"]) {
+    for (const reason of [`has the folder "etcd-v${etcd36!.release}-`, "has a wrong checksum"]) {
       for (const command of [UP, ["roll", "--all", "--yes"], RESTORE]) {
         const output = await refuses(lab, command);
         expect(output).toContain(reason);

@@ -57,7 +57,7 @@ export function exitError(folder: MemberFolder, { how, release, logOffset }: Exi
   if (previous !== undefined && errors.length > 0 && (cause ?? "damage") === "damage") {
     // A failed upgrade can be rolled back, because etcd keeps the data format until all members are upgraded.
     return new ExternalError(message, {
-      remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, set etcd.release to ${previous} and run ${quotedCommand("up")}\n${more}`,
+      remedy: `etcd ${release} cannot start with the data of etcd ${previous}. The data is kept: to return to the old release, undo any change of etcd.sha256, set etcd.release to ${previous} and run ${quotedCommand("up")}\n${more}`,
     });
   }
   if (wayForward !== undefined) return new ExternalError(message, { remedy: more });
