@@ -148,22 +148,28 @@ function stepTexts({ layout: { folder, clientCa } }: Pki, label: string, again: 
     [STEP.trustBoth]: {
       title: "create new CAs, and trust both the old and the new ones",
       question: `Start replacing the CAs of ${label}?`,
-      next: `back up ${folder}, give all applications the new ${clientCa.certFile}, then ${again}`,
+      next: `back up ${folder}, give all applications the new ${clientCa.certFile}, restart them, then ${again}`,
     },
     [STEP.reissue]: {
       title: "issue all certificates with the new CAs",
-      question: `Do all applications of ${label} use the new ${clientCa.certFile}?`,
-      next: `back up ${folder}, give all applications their new certificates and keys from ${folder}/clients, then ${again}`,
+      question: `Have all applications of ${label} been restarted with the new ${clientCa.certFile}?`,
+      next:
+        `back up ${folder}, give all applications their new certificates and keys from ${folder}/clients, ` +
+        `restart them, then ${again}`,
     },
     [STEP.removeOld]: {
       title: "remove the old CAs",
-      question: `The members of ${label} will reject the old certificates. Do all clients use new ones?`,
+      question:
+        `The members of ${label} will reject the old certificates. ` +
+        "Have all applications been restarted with new ones?",
       next: `back up ${folder}, and give all applications ${clientCa.certFile}, which no longer contains the old CA`,
     },
     expired: {
       title: "replace the CAs and all certificates at once, because a CA has expired",
       question: `All members of ${label} will restart at once, and all clients will need new certificates. Continue?`,
-      next: `back up ${folder}, and give all applications ${clientCa.certFile} and their new certificates and keys from ${folder}/clients`,
+      next:
+        `back up ${folder}, give all applications ${clientCa.certFile} ` +
+        `and their new certificates and keys from ${folder}/clients, and restart them`,
     },
   };
 }
