@@ -60,6 +60,7 @@ test(
     const toOld = await beforeQuestion(project, `--from ${old}`);
     expect(toOld).toContain("users that will be deleted: operator\n");
     expect(toOld).toContain("users that will come back: 'früher'\n");
+    expect(toOld).toContain("restart clients that log in with a password, or use locks or elections");
     expect(toOld).toContain("you will be locked out: operator does not have the role root");
     expect(toOld).toContain("use --user root, with the password from the time of the backup");
 

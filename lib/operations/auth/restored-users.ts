@@ -23,12 +23,14 @@ import { grantOptionsFor, listPermissions, passwordCommands, userCommand, type G
 
 /**
  * Warning that clients that log in with a password must restart after a restore. Their requests hang otherwise, because
- * etcd waits to reach the Raft index in their old auth token, and a restore resets the index.
+ * etcd waits to reach the Raft index in their old auth token, and a restore resets the index. A restore can also
+ * bring back a released lock, whose lease its former holder still renews.
  *
  * @see `isValidSimpleToken` in https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/simple_token.go
  */
 const RESTART_WARNING =
-  "warning: clients that log in with a password hang after a restore until they restart; for Patroni, see docs/patroni.md";
+  "warning: after the restore, restart clients that log in with a password, or use locks or elections; " +
+  "for Patroni, see docs/patroni.md";
 
 const FINISHED = "do not restore again: the data is restored, and authentication is enabled";
 
