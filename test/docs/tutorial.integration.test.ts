@@ -115,9 +115,10 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
     for (const line of lines) await follow(unattended(line));
   });
 
-  test("docs/recovery.md: the steps for a lost quorum keep the data of the last member", async () => {
+  test("docs/recovery.md: the steps for a lost quorum keep the last member's data, with auth: true", async () => {
     const page = readFileSync("docs/recovery.md", "utf8");
     await follow("cdktf-etcd etcdctl put /app/latest kept; cdktf-etcd verify");
+    expect(await follow("cdktf-etcd etcdctl auth status")).toContain("Authentication Status: true");
     for (const name of ["etcd-1", "etcd-2"]) {
       const folder = `./.cdktf-etcd/demo/members/${name}`;
       await follow(`kill -9 "$(node -p 'require("${folder}/process.json").pid')"; rm -r ${folder}/data`);
