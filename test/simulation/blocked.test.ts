@@ -6,6 +6,7 @@ import { resetClock, useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
 import { ALL_EDITS, editOf, firstDefinition, withSetting } from "./model/edits";
 import { ALL_FAULTS, BLOCKER_FAULTS, faultOf, OLD_LOG_FAULTS, type FaultKind } from "./model/faults";
+import { ModelMachines } from "./model/machines";
 import { expectCovered, forAll } from "./model/property";
 import { Restores, runRestore } from "./model/restore";
 import { addBackup } from "./model/up";
@@ -274,6 +275,31 @@ describe.each(OLD_LOG_FAULTS)("after the fault: %s", (fault) => {
     expect([...restores.oldData.values()]).toContain(disk);
     expect(await simulation.up()).toBeUndefined();
   });
+});
+
+test("up: removes a machine that boots with an old log at any point before its data is moved", async () => {
+  const fault = { fault: "boot with a log from before a restore", machine: 2 } as const;
+  // At later points, c has no data, so the fault would hit a different machine.
+  for (let at = 0; at <= 18; at += 1) {
+    const simulation = await deploy(3, [["return a removed member's log", 2]]);
+    setMembers(simulation, "def");
+
+    await simulation.up({ at, fault });
+    await simulation.repair();
+
+    expect(listedIn(simulation)).toBe("def");
+  }
+});
+
+test.each<[string, Faults]>([
+  ["up has started", []],
+  ["has booted before the run", [["boot with a log from before a restore", 2]]],
+])("model: rejects moving the data of a running member that %s", async (_, faults) => {
+  const simulation = await deploy(3, faults);
+
+  const move = simulation.run("move", (run) => new ModelMachines(simulation.project, run).setDataAside("c"));
+
+  await expect(move).rejects.toThrow("the data of c is moved while it runs");
 });
 
 test("up: reports a lost quorum, even if a new member's machine is blocked", async () => {

@@ -55,6 +55,8 @@ export interface Process {
   readonly data: Data;
   readonly settings: Settings;
   readonly startedAt: number;
+  /** Whether systemd started it when the machine booted. Nothing starts a member of a local cluster that way. */
+  readonly isFromBoot?: boolean;
   isFrozen: boolean;
   /** If its disk hangs, it is frozen for its peers, but still tells clients what it knew before. */
   lastAnswer?: MemberAnswer | undefined;

@@ -42,7 +42,7 @@ const OLD_LOGS = {
   "boot with a log from before a restore": (host) => {
     if (!returnOldCluster(host)) return;
     const { settings } = host.folder!;
-    host.process = { data: host.disk!, settings, startedAt: Date.now(), isFrozen: false };
+    host.process = { data: host.disk!, settings, startedAt: Date.now(), isFromBoot: true, isFrozen: false };
   },
 } satisfies Faults;
 

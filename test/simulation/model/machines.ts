@@ -62,6 +62,7 @@ export class Project {
 export class ModelMachines implements Machines {
   readonly etcd: ModelEtcdApi;
   private readonly network: Network;
+  private readonly runStartedAt = Date.now();
 
   constructor(
     private readonly project: Project,
@@ -149,11 +150,17 @@ export class ModelMachines implements Machines {
     return this.run.change(`stop ${name}`, () => void (this.network.host(name).process = undefined));
   }
 
+  /**
+   * Moves a member's data. The local target does not stop etcd for this, so the caller must have stopped it. No caller
+   * can prevent a boot during the run, but that happens only over SSH, where `set_data_aside` stops etcd first.
+   */
   setDataAside(name: string): Promise<void> {
     return this.run.change(`set the data of ${name} aside`, () => {
       const host = this.network.host(name);
       if (host.isOff === true) return;
       const { cluster, id, isDamaged = false } = host.disk ?? {};
+      if (host.process?.isFromBoot === true && host.process.startedAt > this.runStartedAt)
+        host.process = undefined;
       if (host.process !== undefined) throw new Violation(`the data of ${name} is moved while it runs`);
       if (cluster?.entry(id)?.hasJoined === true && cluster === this.network.current && !isDamaged)
         throw new Violation(`lost write: ${name} is still a member, and its data is sound`);
