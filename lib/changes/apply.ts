@@ -18,7 +18,7 @@ import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { Progress } from "../common/print";
 import { hasUnknownLog, waitsForBlocked } from "./blocked";
-import { votersOf, type ClusterState } from "./cluster-state";
+import { findByName, votersOf, type ClusterState } from "./cluster-state";
 import { planSteps, describeStep, isCorrupt, isWanted, restartCostsQuorum, type Step } from "./compare";
 import { inspectData, presentVoters } from "./data-guard";
 import { downtimeError } from "./guards";
@@ -38,8 +38,10 @@ interface StepLimits {
 }
 
 interface ApplyOptions extends StepLimits, TimeLimit {
-  /** The members that the user asked to restart, and the results of checking the members' data for corruption. */
-  readonly planned: Pick<ClusterState, "restart" | "corruption" | "compared" | "provenSound">;
+  /** The member list of the plan, the members to restart, and the results of checking the data for corruption. */
+  readonly planned: Partial<
+    Pick<ClusterState, "listed" | "restart" | "corruption" | "compared" | "provenSound">
+  >;
   /** Called before each change to a member, such as a restart. Changes that run in parallel share one call. */
   readonly beforeSteps?: (state: ClusterState) => Promise<void>;
 }
@@ -141,6 +143,7 @@ class Rollout {
   async carryOut(steps: readonly Step[], state: ClusterState): Promise<void> {
     const { machines, options, done } = this;
     if (!options.allowDowntime) refuseOutage(steps, state);
+    this.refuseAfterSplit(steps[0]!, state);
     await machines.checkLock();
     await options.beforeSteps?.(state);
 
@@ -168,6 +171,26 @@ class Rollout {
       if (step.kind === "add") this.compared = this.compared?.concat(step.member);
       if (step.kind === "disarm") this.corruption = undefined;
     }
+  }
+
+  /**
+   * Throws if a voter of the plan is about to join again, because the only remaining member has removed it. A member
+   * that once ran with `--force-new-cluster` does that when it starts, even if the others have acknowledged writes.
+   */
+  private refuseAfterSplit({ kind, member }: Step, { listed, actual }: ClusterState): void {
+    const [last, ...others] = listed;
+    if (kind !== "add" || last === undefined || others.length > 0) return;
+
+    const wasVoter = findByName(votersOf(this.options.planned.listed ?? []), member) !== undefined;
+    const isReplaced = [...this.done.values()].some(
+      (step) => step.kind === "replace" && step.member === member,
+    );
+    if (!wasVoter || isReplaced || findByName(actual, member)?.data !== "kept") return;
+
+    throw new ExternalError(
+      `${last.name} has removed the other members, as after --force-new-cluster; their data may be newer`,
+      { remedy: "see docs/recovery.md#data-of-an-unknown-member; the next run moves that data aside" },
+    );
   }
 
   /**

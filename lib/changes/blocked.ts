@@ -5,7 +5,7 @@ import { findByName, isUnavailable, type ActualMember, type ClusterState } from 
 import { describeStep, isWanted, planSteps, type Step } from "./compare";
 import { otherMinorRelease } from "./releases";
 
-/** A member in the definition that must not be started, restarted or replaced, with the reason and the way out. */
+/** A member that must not be started, restarted or replaced, with the reason and the way out. */
 export interface BlockedMember extends Diagnostic {
   readonly name: string;
 }
@@ -13,7 +13,9 @@ export interface BlockedMember extends Diagnostic {
 export function blockedMembers(state: ClusterState): BlockedMember[] {
   return state.actual.flatMap((machine) => {
     const problem = machine.blocker ?? unknownLog(machine, state);
-    return problem !== undefined && isWanted(machine.name, state) ? { name: machine.name, ...problem } : [];
+    // A member that leaves may be started for the quorum.
+    const matters = isWanted(machine.name, state) || machine.forcesNewCluster === true;
+    return problem !== undefined && matters ? { name: machine.name, ...problem } : [];
   });
 }
 
@@ -51,6 +53,8 @@ export function waitsForBlocked({ kind, member }: Step, state: ClusterState): bo
   const names = blockedMembers(state).map(({ name }) => name);
   if (names.length === 0) return false;
   if (names.includes(member)) return true;
+  const isJoining = kind === "add" || kind === "replace";
+  if (isJoining && state.actual.some(({ forcesNewCluster }) => forcesNewCluster)) return true;
   if (kind === "start" || (kind === "remove" && isUnavailable(member, state))) return false;
 
   const needsAllMembers = state.mustRestartTogether === true || otherMinorRelease(state) !== undefined;

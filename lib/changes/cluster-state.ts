@@ -35,6 +35,8 @@ export interface ActualMember {
   readonly databaseBytes?: number | undefined;
   /** Path of the member's data directory, for error messages. @default - unknown */
   readonly dataDir?: string | undefined;
+  /** Path of the newest data directory that was moved aside on the member's machine. @default - none is known */
+  readonly oldDataDir?: string | undefined;
   /** Shell command that stops etcd on the member's machine, and moves its data away, for advice. @default - unknown */
   readonly setAsideCommand?: string | undefined;
   /** ID of the member that wrote the write-ahead log on the machine. @default - unknown */
@@ -43,6 +45,8 @@ export interface ActualMember {
   readonly restartReason?: string | undefined;
   /** A problem of the machine that keeps the member from starting, and that only the user can fix. @default - none */
   readonly blocker?: Diagnostic | undefined;
+  /** Whether its next start would remove all other members, which also makes it a `blocker`. @default false */
+  readonly forcesNewCluster?: boolean | undefined;
   /** Whether the member has ever seen a leader, which proves that the cluster was formed. @default - unknown */
   readonly wasReady?: boolean | undefined;
   /** The `ETCD_INITIAL_CLUSTER` with which the member was last started. @default - unknown */

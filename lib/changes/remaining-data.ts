@@ -11,13 +11,28 @@ export function hasNeverRun({ listed, actual }: ClusterState): boolean {
 }
 
 /**
- * Returns a line of advice that names the members that have data, damaged or not, or whose machines cannot be reached.
- * Empty if there are no such members.
+ * Returns lines of advice that name the members that have data, damaged or not, or whose machines cannot be reached,
+ * and the old data directories of the others. Empty if there are none.
  */
 export function remainingData(state: ClusterState): string[] {
+  return [...presentData(state), ...oldData(state)];
+}
+
+function presentData(state: ClusterState): string[] {
   const names = state.actual
     .filter(({ name, data }) => data === "kept" || isUnreachable(name, state))
     .map(({ name }) => name);
   if (names.length === 0) return [];
   return [`${joinAnd(names.toSorted())} may still have data that is newer than any backup`];
+}
+
+function oldData({ actual }: ClusterState): string[] {
+  const folders = actual
+    .filter(({ data, oldDataDir }) => data !== "kept" && oldDataDir !== undefined)
+    .map(({ name, oldDataDir }) => `  ${name}: ${oldDataDir}`);
+  if (folders.length === 0) return [];
+  return [
+    "these folders have data that may be newer or older than a backup; to restore it, see docs/recovery.md#a-missing-disk",
+    ...folders,
+  ];
 }

@@ -11,8 +11,8 @@ import type { VerifyOptions } from "../verification";
 const TIMEOUT_MS = 60_000;
 
 /**
- * Returns a function that reads the status of a cluster's backups for `verify`, or undefined to skip that check. The
- * function caches its result, so that the retries of `verify --wait` do not read the backups again.
+ * Returns a function that reads the status of a cluster's backups and machines for `verify`, or undefined to skip those
+ * checks. The function caches its result, so that the retries of `verify --wait` do not read the backups again.
  */
 export function backupsToVerify(
   options: ConnectionOptions,
@@ -31,10 +31,15 @@ export function backupsToVerify(
 
     const { reportBackups } = await import("../backups/report.js");
     const cluster = await definitionOf(deployed, options);
-    if (cluster?.etcd.backup === undefined) return undefined;
+    if (cluster === undefined) return undefined;
 
     const signal = withTimeout(interruption, TIMEOUT_MS);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };
+    if (cluster.etcd.backup === undefined) {
+      const inspect = async () => ({ machines: await (await targetOf(cluster)).inspectMachines?.(io) });
+      return untilAborted(inspect(), signal).catch(() => undefined);
+    }
+
     const open = { deployed, timeoutMs: TIMEOUT_MS };
     const reading = (await targetOf(cluster)).withBackups(open, io, async (store, machines) => ({
       ...(await reportBackups(store, TRAITS[target].hasHourlyBackups, signal)),

@@ -49,6 +49,8 @@ export interface DeploymentTarget {
    * was found on the machines of the running members.
    */
   withBackups<T>(options: OpenOptions, io: Io, use: UseBackups<T>): Promise<T>;
+  /** Returns what was found on the machines of the running members, without reading the backups. Only over SSH. */
+  inspectMachines?(io: Io): Promise<readonly MachineReport[]>;
   /**
    * Returns the members' logs or, on AWS, the commands that show them. Works without a quorum or locking.
    *

@@ -10,7 +10,7 @@ import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "../c
 import { hasDefinition, quotedCommand } from "../common/advice";
 import { joinAnd } from "../common/messages";
 import { groupBy } from "./group-by";
-import type { BackupReport, ClusterExpectation } from "./options";
+import type { BackupReport, ClusterExpectation, MachineReports } from "./options";
 import type { HashOptions } from "./probes/hashes";
 import type { Metrics } from "./probes/metrics";
 import type { PeerPort, ProbeOptions } from "./probes/ports";
@@ -122,7 +122,7 @@ export interface CheckContext extends HashOptions, ProbeOptions {
   readonly keys: TemporaryKeys;
   /** The prefix of all keys that the checks write; ends with a slash. */
   readonly keyPrefix: string;
-  readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
+  readonly backups?: (() => Promise<BackupReport | MachineReports | undefined>) | undefined;
   /** The etcd user that the checks log in as; `undefined` if they are anonymous or use only a client certificate. */
   readonly userName: string | undefined;
   readonly signal: AbortSignal | undefined;

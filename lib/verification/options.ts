@@ -69,7 +69,7 @@ export interface TunnelFailure {
 }
 
 /** The state of the backups that cdktf-etcd manages. */
-export interface BackupReport {
+export interface BackupReport extends MachineReports {
   readonly location: string;
   /** Whether the members take a backup automatically every hour. */
   readonly isHourly: boolean;
@@ -84,7 +84,11 @@ export interface BackupReport {
   };
   /** Problems with the backups. They are warnings, unless `isFailure` is set. */
   readonly problems: readonly (Diagnostic & { readonly isFailure?: boolean })[];
-  /** The running members whose machines were inspected over SSH to read the backups. @default - none */
+}
+
+/** What was found on the machines. A cluster without backups has only this part of a {@link BackupReport}. */
+export interface MachineReports {
+  /** The running members whose machines were inspected over SSH. @default - none */
   readonly machines?: readonly MachineReport[] | undefined;
 }
 

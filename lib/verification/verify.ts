@@ -9,7 +9,7 @@ import { latestBackup } from "./checks/backups";
 import { memberAnswers, noAlarms } from "./checks/member-answers";
 import { sameData } from "./checks/same-data";
 import { certificateExpiries } from "./expiries";
-import type { BackupReport, ClusterConnection } from "./options";
+import type { BackupReport, ClusterConnection, MachineReports } from "./options";
 import { worstOutcome } from "./printers/summary";
 import type { HashOptions } from "./probes/hashes";
 import type { CheckReport, CheckResult, EndpointStatus, Verdict, VerificationReport } from "./report";
@@ -36,10 +36,10 @@ interface CheckOptions extends HashOptions {
    */
   readonly strict?: boolean | undefined;
   /**
-   * Returns the state of the cluster's backups, to check their age and integrity.
+   * Returns the state of the cluster's backups, to check their age and integrity, and that of its machines.
    * @default - backups are not checked
    */
-  readonly backups?: (() => Promise<BackupReport | undefined>) | undefined;
+  readonly backups?: (() => Promise<BackupReport | MachineReports | undefined>) | undefined;
 }
 
 /**
@@ -90,7 +90,7 @@ export async function verifyOnce(
       endpoints,
       checks: reports,
       certificates,
-      latestBackupAt: backups?.latest?.time,
+      latestBackupAt: backups && "latest" in backups ? backups.latest.time : undefined,
       startedAt,
       tookMs: performance.now() - began,
     });

@@ -12,6 +12,8 @@ export interface Access {
   readonly startProblem: string | undefined;
   /** Remote commands that repair the owners and modes of our own files. They are safe while etcd runs. */
   readonly repairs: readonly Call[];
+  /** Whether others can write to `/etc/etcd`, or have left links there that root would follow. */
+  readonly isConfigUnprotected: boolean;
   /** Whether etcd runs with a group ID that the group etcd no longer has. */
   readonly hasOldGroup: boolean;
   /** Why the rest of the repair needs a restart; undefined if it does not. */
@@ -35,12 +37,14 @@ const NO_ACCOUNT = "the user or group etcd does not exist";
 export function parseAccess(facts: Facts, dataFolder: string): Access {
   const { runningGroup = "", group, missingAccount, missingMount = "" } = facts;
   const hasOldGroup = runningGroup !== "" && runningGroup !== group;
+  const isConfigUnprotected = facts["unprotectedConfig"] !== undefined;
   const files = ownFiles(facts);
   const keys = files.filter(({ path }) => path.startsWith(`${MACHINE.tlsFolder}/`));
   const wrong = files.filter((file) => !keys.includes(file) && needsRepair(file, facts));
 
   const repairs = wrong.map(({ path }): Call => ["repair_file", path, modeOf(path).toString(8)]);
   if (missingAccount !== undefined) repairs.unshift(["create_user"]);
+  if (isConfigUnprotected) repairs.unshift(["protect_config"]);
   // This writes all keys again, for the group of the running etcd.
   if (keys.some((key) => isWrongKey(key, facts, hasOldGroup))) repairs.push(["put_tls"]);
 
@@ -52,6 +56,7 @@ export function parseAccess(facts: Facts, dataFolder: string): Access {
   return {
     startProblem: blocker?.message ?? startProblem,
     repairs,
+    isConfigUnprotected,
     hasOldGroup,
     restartReason: restartReasonOf(facts, hasOldGroup),
     blocker,
@@ -61,6 +66,7 @@ export function parseAccess(facts: Facts, dataFolder: string): Access {
 /** Names what the repairs change, e.g. `the owners and modes of /usr/local/bin/etcd`. */
 export function describeRepairs({ repairs }: Access): string {
   const paths = repairs.flatMap(([name, path]) => {
+    if (name === "protect_config") return "/etc/etcd";
     if (name === "put_tls") return `${MACHINE.tlsFolder}/*`;
     return name === "repair_file" ? String(path) : [];
   });
@@ -111,15 +117,17 @@ function restartReasonOf({ missingAccount, deniedData }: Facts, hasOldGroup: boo
 const cannotUse = (paths: readonly string[]): string => `the user etcd cannot use ${joinAnd(paths)}`;
 
 function missingDisk(mountPoint: string, dataFolder: string): Diagnostic {
-  // A member must not start with an old copy of its log, which lacks writes that it has acknowledged.
-  // The command is the same for machines without such a copy, so that the user cannot pick the wrong one.
-  const move = `[ ! -e ${dataPaths(dataFolder).dataDir} ] || ${moveDataCommand(dataFolder)}`;
+  // A log on the root disk is data that the admin has moved, or an old copy that lacks acknowledged writes. Only the
+  // admin knows which, so the command changes nothing then.
+  const logs = `${dataPaths(dataFolder).dataDir}/member/wal/*.wal`;
+  const page = "docs/recovery.md#a-missing-disk";
+  const refuse = `echo "the root disk has a log: see ${page}" >&2; exit 1`;
   return {
     message: `its data was on a disk at ${mountPoint}, which is not mounted`,
     remedy: [
       `mount that disk or a new one at ${mountPoint}, also at boot, and run the same command again`,
-      "to use the root disk instead, read docs/recovery.md#a-missing-disk, and first run this on that machine:",
-      `  \`sudo sh -ec '${move}; rm ${MACHINE.mountFile}'\``,
+      `if you have moved the data, or want to use the root disk, read ${page}, and first run this on that machine:`,
+      `  \`sudo sh -c 'if ls ${logs} 2>/dev/null; then ${refuse}; fi; rm ${MACHINE.mountFile}'\``,
     ].join("\n"),
   };
 }

@@ -43,7 +43,10 @@ function ownershipProblem(fleet: Fleet, host: Host, { existing }: Facts): Proble
   // A reinstalled machine can have a different etcd, but not our script.
   const isOurMember = fleet.isRecordedMember(host) && lines(existing).includes(MACHINE.checkDataScript);
   if (record === undefined && isOurMember) {
-    return { message: `${MACHINE.recordFile} is missing`, remedy: copyRecord };
+    return {
+      message: `${MACHINE.recordFile} is missing`,
+      remedy: `${copyRecord}; first delete any link there`,
+    };
   }
   if (record === undefined || fleet.isOwn(host)) return undefined;
 

@@ -10,7 +10,7 @@ import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
-import { dataPaths } from "../../rendering/machine-layout";
+import { dataPaths, MACHINE } from "../../rendering/machine-layout";
 import {
   NO_WORK,
   type Deployment,
@@ -26,11 +26,14 @@ import { describeRepairs } from "./access";
 import { SshBackupStore } from "./backups";
 import { checkPki, memberCertificates } from "./certificates";
 import type { Fleet } from "./fleet";
+import { newerDataWarning } from "./forcing";
 import type { Host } from "./host";
 import { SshMachines } from "./machines";
 import { refuseMovedClients, refuseMovedPeers, refuseOtherAddress } from "./network";
 import { preflight, problemTable, unusable } from "./preflight";
 import { SshRestore } from "./restore-machines";
+
+const FORCING_LINE = `ETCD_FORCE_NEW_CLUSTER from ${MACHINE.envFile}`;
 
 /** Inspects, changes, restores and removes a cluster on the user's own machines, over open SSH connections. */
 export class SshDeployment implements Deployment {
@@ -61,6 +64,11 @@ export class SshDeployment implements Deployment {
     return this.fleet.blocked;
   }
 
+  /** The machines whose env file sets `--force-new-cluster`. */
+  private get withForcingLine(): Host[] {
+    return this.fleet.own.filter((host) => this.fleet.installedOn(host).forcing.isInEnvFile);
+  }
+
   backups(): SshBackupStore {
     return new SshBackupStore(this.fleet, this.options, this.io);
   }
@@ -73,6 +81,10 @@ export class SshDeployment implements Deployment {
     const { fleet, options, io } = this;
     for (const warning of [plainHttpWarning(fleet.cluster), evenCountWarning(fleet.cluster)]) {
       if (warning !== undefined) io.onLine(`warning: ${warning}`);
+    }
+    // A refusal would end the run before it deletes the line.
+    for (const { label } of this.withForcingLine) {
+      io.onLine(`warning: ${label}: a restart splits the cluster until you or \`up\` delete ${FORCING_LINE}`);
     }
     this.machines = new SshMachines(fleet, options, io, await preflight(fleet, io.onLine, isDryRun));
     checkPki(fleet, options, io);
@@ -110,20 +122,31 @@ export class SshDeployment implements Deployment {
       .map(({ member }) => member)
       .filter((name) => !steps.some(({ member }) => member === name));
     const updates = this.describeUpdates(steps, waiting, planned);
-    // Stopped members are repaired when they start.
-    const repairable = fleet.running.filter(
-      (host) => fleet.wanted.includes(host) && fleet.installedOn(host).repairs.length > 0,
-    );
-    const repairs = repairable.map(
-      (host) => `${host.label}: repair ${describeRepairs(fleet.installedOn(host))}`,
-    );
+    const forcing = this.withForcingLine;
+    const repairable = fleet.wanted.filter((host) => {
+      const { isRunning, isConfigUnprotected, repairs } = fleet.installedOn(host);
+      // Otherwise, stopped members are repaired when they start.
+      return isConfigUnprotected || (isRunning && repairs.length > 0);
+    });
+    const repairs = [
+      ...forcing.map(({ label }) => `${label}: delete ${FORCING_LINE}, without a restart`),
+      ...repairable.map((host) => `${host.label}: repair ${describeRepairs(fleet.installedOn(host))}`),
+    ];
     const cleanUps = fleet.former.map((host) => describeCleanUp(fleet, host));
 
     const receivers = machines.unstaged.map(([{ label }]) => label);
-    const notes =
-      receivers.length === 0 ? [] : [`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`];
+    const forced = fleet.own
+      .filter((host) => fleet.installedOn(host).forcing.isFound)
+      .map(({ label }) => label);
+    const notes = newerDataWarning(forced, clusterState);
+    if (receivers.length > 0) notes.push(`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`);
 
     const run = async (): Promise<void> => {
+      // This is first, because a machine can reboot at any time.
+      for (const host of forcing) {
+        await host.change(["delete_forcing"]);
+        this.io.onLine(`${host.label}: deleted ${FORCING_LINE}`);
+      }
       // This cannot wait for a quorum, because members that cannot read their keys do not respond.
       for (const host of repairable) await this.repairFiles(host);
       await machines.renewCertificates();
@@ -141,6 +164,9 @@ export class SshDeployment implements Deployment {
   }
 
   private async repairFiles(host: Host): Promise<void> {
+    // Until /etc/etcd belongs to root, others can replace its files, so the repairs of the plan may be outdated.
+    await host.change(["protect_config"]);
+    await this.fleet.inspect([host]);
     await host.change(...this.fleet.installedOn(host).repairs);
     this.io.onLine(`${host.label}: repaired its files`);
     await this.fleet.inspect([host]);

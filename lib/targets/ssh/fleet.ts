@@ -106,11 +106,11 @@ export class Fleet {
     });
   }
 
-  /** The members in the definition whose machines need a repair that only the user can do. */
+  /** The members whose machines need a repair that only the user can do. */
   get blocked(): BlockedMember[] {
-    return this.wanted.flatMap((host) => {
-      const { blocker } = this.installedOn(host);
-      if (blocker === undefined) return [];
+    return this.hosts.flatMap((host) => {
+      const { blocker, forcesNewCluster } = this.installedOn(host);
+      if (blocker === undefined || !(forcesNewCluster || this.wanted.includes(host))) return [];
       return { name: host.label, message: `${host.label}: ${blocker.message}`, remedy: blocker.remedy };
     });
   }
@@ -163,7 +163,12 @@ export class Fleet {
    * not part of this cluster is reported as having nothing installed.
    */
   installedOn(host: Host): Installed {
-    return parseInstalled(this.isOwn(host) ? this.facts.get(host)! : {}, this.cluster.dataDir);
+    const facts = this.facts.get(host) ?? {};
+    if (this.isOwn(host)) return parseInstalled(facts, this.cluster.dataDir);
+
+    // The drop-ins of an earlier etcd would apply to a new member.
+    const { forcedByUnit = "" } = this.wanted.includes(host) ? facts : {};
+    return parseInstalled({ forcedByUnit }, this.cluster.dataDir);
   }
 
   async inspect(hosts: readonly Host[] = this.own): Promise<void> {

@@ -13,6 +13,7 @@ import { dataPaths, MACHINE, type MachineFile } from "../../rendering/machine-la
 import { parseEnvFile } from "../../rendering/parse-env-file";
 import { renderSshFiles } from "../../rendering/member-files";
 import { moveDataCommand, parseAccess, type Access } from "./access";
+import { parseForcing, type Forcing } from "./forcing";
 import type { Call, Facts, Host } from "./host";
 
 const UNIT_FILE = "/etc/systemd/system/etcd.service";
@@ -29,6 +30,7 @@ const sha256 = (text: string): string => createHash("sha256").update(text).diges
 export interface Installed extends Omit<ActualMember, "name" | "peerUrl" | keyof Access>, Access {
   /** Mount point of the member's data disk if that is not mounted; otherwise undefined. */
   readonly missingMount: string | undefined;
+  readonly forcing: Forcing;
   readonly variables: ReadonlyMap<string, string>;
   /** The installed etcd release and the checksum of its tarball, as `RELEASE SHA256`; undefined if not installed. */
   readonly build: string | undefined;
@@ -71,7 +73,7 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
   const isFailing = /^SubState=start$/m.test(unit) && /^NRestarts=[1-9]/m.test(unit);
 
   return {
-    ...parseAccess(facts, dataFolder),
+    ...startConditions(facts, dataFolder),
     isRunning: /^MainPID=[1-9]/m.test(unit) && !isFailing,
     hasPreparedRestore: Boolean(facts["prepared"]),
     restoreToken: /restored-([\w-]+)$/.exec(facts["restored"] ?? "")?.[1],
@@ -87,6 +89,7 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     wasReady: started !== undefined,
     databaseBytes: Number(facts["databaseBytes"] ?? 0),
     dataDir: dataPaths(dataFolder).dataDir,
+    oldDataDir: facts["oldData"],
     setAsideCommand: `sudo systemctl stop etcd && sudo ${moveDataCommand(dataFolder)}`,
     logMemberId: data === "kept" ? memberIdInLog(Buffer.from(logStart.replace(/\s/g, ""), "hex")) : undefined,
     initialCluster: variables.get("ETCD_INITIAL_CLUSTER"),
@@ -98,6 +101,17 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     },
     checksums: files,
   };
+}
+
+/** Returns what would keep the member from starting, or would make its start unsafe. */
+function startConditions(
+  facts: Facts,
+  dataFolder: string,
+): Access & Pick<Installed, "forcing" | "forcesNewCluster"> {
+  const access = parseAccess(facts, dataFolder);
+  const forcing = parseForcing(facts);
+  const forcesNewCluster = forcing.blocker !== undefined;
+  return { ...access, blocker: access.blocker ?? forcing.blocker, forcing, forcesNewCluster };
 }
 
 function dataStateOf({ logs = "0", started }: Facts): Installed["data"] {
@@ -217,6 +231,8 @@ export class Installation {
       ...this.enable(),
       // This needs the unit's user, which systemd knows only after `enable` has reloaded the unit.
       ["repair_data"],
+      // `protect_config` may have given the folder to the earlier group.
+      ...(installed.hasOldGroup ? [["keep_config_access"] as const] : []),
     ];
   }
 

@@ -3,6 +3,7 @@ import type { SshCluster } from "../../cluster/cluster";
 import { outputsOf } from "../../cluster/outputs";
 import { quotedCommand } from "../../common/advice";
 import { UsageError, type Diagnostic } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
 import { printNotice } from "../../common/print";
 import type { Io } from "../../project/io";
 import { selectMembers } from "../../project/options";
@@ -61,11 +62,14 @@ export class SshTarget implements DeploymentTarget {
       }
       // Only `backup take` adds to this store. Restores and upgrades use that of the deployment.
       const store = new SshBackupStore(fleet, { ...options, leavesReserve: true }, io);
-      return use(
-        store,
-        fleet.running.filter((host) => fleet.wanted.includes(host)).map((host) => machineReport(fleet, host)),
-      );
+      return use(store, machineReports(fleet));
     });
+  }
+
+  inspectMachines(io: Io): Promise<MachineReport[]> {
+    return Fleet.with(this.cluster, { ...io, withoutLock: true }, (fleet) =>
+      Promise.resolve(machineReports(fleet)),
+    );
   }
 
   async logs({ member, since, lastLines, follow, signal }: LogRequest): Promise<MemberLog[]> {
@@ -106,10 +110,13 @@ export class SshTarget implements DeploymentTarget {
   }
 }
 
+const machineReports = (fleet: Fleet): MachineReport[] =>
+  fleet.running.filter((host) => fleet.wanted.includes(host)).map((host) => machineReport(fleet, host));
+
 /** Returns what would keep a running member from starting or from taking backups after a reboot. */
 function machineReport(fleet: Fleet, host: Host): MachineReport {
   const { label: name } = host;
-  const { startProblem, blocker, data, variables, isEnabled, timer } = fleet.installedOn(host);
+  const { startProblem, blocker, data, variables, isEnabled, timer, forcing } = fleet.installedOn(host);
   const causes = [
     startProblem,
     data === "kept" || blocker !== undefined ? undefined : "its data is missing",
@@ -118,11 +125,15 @@ function machineReport(fleet: Fleet, host: Host): MachineReport {
   ].filter((cause) => cause !== undefined);
 
   const problems: Diagnostic[] = [];
+  const remedy = `Run ${quotedCommand("up")}, which repairs this or prints the fix.`;
+  if (forcing.files.length > 0) {
+    const message = `${name} would split the cluster at its next start: --force-new-cluster is set in ${joinAnd(forcing.files)}`;
+    problems.push({ message, remedy: `Do not restart it. ${remedy}` });
+  }
   if (causes.length > 0) {
-    const remedy = `Run ${quotedCommand("up")}, which repairs this or prints the fix.`;
     problems.push({ message: `${name} would not start again: ${causes.join("; ")}`, remedy });
   }
-  if (timer !== "on") {
+  if (timer !== "on" && fleet.cluster.etcd.backup !== undefined) {
     problems.push({ message: `the backup timer of ${name} is off`, remedy: `Run ${quotedCommand("up")}.` });
   }
   return { name, problems };

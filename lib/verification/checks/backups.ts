@@ -11,7 +11,7 @@ import {
   type CheckContext,
   type Finding,
 } from "../check";
-import type { BackupReport } from "../options";
+import type { BackupReport, MachineReports } from "../options";
 import { processAgeMs } from "../probes/metrics";
 
 const HOUR_MS = 3_600_000;
@@ -31,7 +31,7 @@ export const latestBackup: Check = {
 };
 
 async function checkBackups(context: CheckContext): Promise<Finding[]> {
-  let report: BackupReport | undefined;
+  let report: BackupReport | MachineReports | undefined;
   try {
     report = await context.backups?.();
   } catch (error) {
@@ -43,7 +43,7 @@ async function checkBackups(context: CheckContext): Promise<Finding[]> {
       ),
     ];
   }
-  if (report === undefined) return [notApplicable("no definition with backups")];
+  if (report === undefined || !("location" in report)) return [notApplicable("no definition with backups")];
 
   const uptimeMs = Math.max(0, ...(await allMetrics(context)).map((metrics) => processAgeMs(metrics) ?? 0));
   return [

@@ -1,32 +1,39 @@
-/** Changes by admins and hardening scripts, and disks that go and come back. Each group shares one cluster. */
+/** Changes by admins and hardening scripts. The tests share one cluster, and run in this order. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { labProblem } from "../../support/lab/image/requirements";
-import { DISK, mountDisk, moveDataToDisk, unmountDisk } from "../../support/lab/ssh/data-disk";
 import {
+  answerPrompt,
   etcdctl,
   expectRolled,
-  expectVoters,
+  fails,
   hourlyBackup,
-  problemRow,
-  refuses,
+  readiness,
   RESTORE,
   sudoCommands,
   TIMEOUT,
   underLoad,
-  unitProperty,
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
 import { noexec } from "../../support/lab/ssh/faults";
-import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { CLI, CLUSTER_NAME, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
-import { STEP_MS, WAIT } from "../../support/timeouts";
+import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const ROLL = ["roll", "--all", "--yes", "--timeout", TIMEOUT];
 /** Gives the user and the group etcd new IDs. usermod would refuse while etcd runs. */
 const NEW_IDS = String.raw`sed -i -E "s/^etcd:x:[0-9]+:[0-9]+:/etcd:x:$1:$1:/" /etc/passwd
   sed -i -E "s/^etcd:x:[0-9]+:/etcd:x:$1:/" /etc/group`;
+
+const FOLDER_MODE = "stat -c '%a %U:%G' /etc/etcd";
+/** Replaces our files with links to a file and a folder of root. */
+const SWAP = `for file in etcd.env release started data-mount data-mount.new; do ln -sf /root/keys/key $file; done
+  ln -sfT /root/keys tls; ln -s /root/keys etcd.env.new`;
+/** Replaces etcd.env with a copy that runs commands, and adds one more when the file `ready` is deleted. */
+const INTRUDER = `cd /etc/etcd; cp etcd.env copy; mv -f copy etcd.env; exec >>etcd.env
+  echo 'touch /root/early'; echo 'ETCD_A="\`touch /root/early\`"'; echo 'LD_PRELOAD=/tmp/early.so'
+  touch ready; while [ -e ready ]; do sleep 0.1; done; echo 'touch /root/late'`;
 
 let lab: SshLab;
 
@@ -36,7 +43,12 @@ const processes = (): Promise<string[]> => onAll("systemctl show --value -p Main
 const colour = async (): Promise<string> =>
   (await etcdctl(lab, "get", "colour", "--print-value-only")).trim();
 
-function useCluster(): void {
+async function expectRepaired(): Promise<void> {
+  expect(await readiness(lab)).toMatch(/^passed(\n\w+ would start again){3}$/);
+  expect(await up(lab)).toContain("no changes");
+}
+
+describe("owners and modes", OPTIONS, () => {
   stopAfterFailure();
   beforeAll(async () => {
     lab = await SshLab.create();
@@ -44,36 +56,9 @@ function useCluster(): void {
     await etcdctl(lab, "put", "colour", "green");
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
-}
-
-/** Returns the outcome and the reasons of the check `reboot-readiness`. */
-async function readiness(...args: string[]): Promise<string> {
-  const { stdout } = await lab.run("verify", "--output", "json", "--call-timeout", "30s", ...args);
-  const { checks } = JSON.parse(stdout) as {
-    checks: { id: string; outcome: string; results: { reason: string }[] }[];
-  };
-  const { outcome, results } = checks.find(({ id }) => id === "reboot-readiness")!;
-  return [outcome, ...results.map(({ reason }) => reason)].join("\n");
-}
-
-async function expectRepaired(): Promise<void> {
-  expect(await readiness()).toMatch(/^passed(\n\w+ would start again){3}$/);
-  expect(await up(lab)).toContain("no changes");
-}
-
-/** Runs a command that must fail, and may change the machines. @returns its output */
-async function fails(...args: readonly string[]): Promise<string> {
-  const { code, output } = await lab.run(...args);
-  console.log(`$ cdktf-etcd ${args.join(" ")}\n${output}`);
-  expect(code, output).toBe(4);
-  return output;
-}
-
-describe("owners and modes", OPTIONS, () => {
-  useCluster();
 
   test("verify: skips the check without SSH, and up leaves stricter modes alone", async () => {
-    expect(await readiness("--skip", "snapshot-age")).toMatch(/^skipped/);
+    expect(await readiness(lab, "--skip", "snapshot-age")).toMatch(/^skipped/);
     await onAll("chmod 600 /etc/etcd/etcd.env; chmod 700 /usr/local/sbin/etcd-*");
     await expectRepaired();
   });
@@ -93,7 +78,7 @@ describe("owners and modes", OPTIONS, () => {
   ])("verify and up: report and repair %s on all machines, without a restart", async (_, change, reason) => {
     const before = await processes();
     await onAll(change);
-    expect(await readiness()).toMatch(new RegExp(`^warned\n[^]*${reason}`));
+    expect(await readiness(lab)).toMatch(new RegExp(`^warned\n[^]*${reason}`));
     await up(lab);
     expect(await processes()).toEqual(before);
     await expectRepaired();
@@ -110,11 +95,11 @@ describe("owners and modes", OPTIONS, () => {
   test("verify and up: name the folder that the package etcd-server closes, and their advice opens it", async () => {
     // The member is frozen, because it would exit within 30 s.
     await lab.on("etcd02", "chmod 700 /var/lib/etcd; kill -STOP $(systemctl show --value -p MainPID etcd)");
-    expect(await readiness("--call-timeout", "2s")).toMatch(
+    expect(await readiness(lab, "--call-timeout", "2s")).toMatch(
       /^etcd02 would not start again: .* cannot use \/var\/lib\/etcd$/m,
     );
     await lab.on("etcd02", "systemctl kill --signal=KILL etcd");
-    await lab.on("etcd02", sudoCommands(await fails(...UP))[0]!);
+    await lab.on("etcd02", sudoCommands(await fails(lab, ...UP))[0]!);
     await up(lab);
     await expectRepaired();
   });
@@ -127,23 +112,93 @@ describe("owners and modes", OPTIONS, () => {
     await hourlyBackup(lab);
   });
 
-  test("up: keeps the links in a folder of keys that the user etcd owns, and follows none", async () => {
+  test("up: replaces links in place of keys, and follows no link in their folder", async () => {
     const inFolder = (commands: string) => lab.on("etcd02", `cd /etc/etcd/tls/; ${commands}`);
     await inFolder("mv server.key /etc/etcd/; ln -s /etc/etcd/server.key .; chown -R etcd: .");
-    await inFolder("touch /root/secret; ln -s /root/secret link");
+    await inFolder("touch /root/secret; ln -s /root/secret link; ln -sf /root/secret peer.key");
     await up(lab);
-    expect(await inFolder("readlink server.key link")).toBe("/etc/etcd/server.key\n/root/secret");
-
-    await inFolder("ln -sf /root/secret peer.key");
-    await up(lab);
+    expect(await inFolder("find . -type l")).toBe("./link");
     expect(await inFolder("stat -c '%a %U:%G %s' /root/secret")).toBe("644 root:root 0");
-    await inFolder("mv /etc/etcd/server.key .; rm link");
+    await inFolder("rm /etc/etcd/server.key link");
+    await expectRepaired();
+  });
+
+  test("up: gives /etc/etcd to root without a restart, and opens nothing to others", async () => {
+    await onAll("install -d /etc/etcd/mine; touch /etc/etcd/mine/key; chown -R etcd:etcd /etc/etcd");
+    await lab.on("etcd02", "chgrp root /etc/etcd; chmod 700 /etc/etcd");
+    await lab.on("etcd03", "chmod 770 /etc/etcd");
+    const before = await processes();
+
+    expect(await underLoad(lab, () => up(lab))).toContain(
+      "etcd01: repair the owners and modes of /etc/etcd, ",
+    );
+    expect(await onAll(FOLDER_MODE)).toEqual(["755 root:etcd", "750 root:etcd", "750 root:etcd"]);
+    for (const owned of await onAll("find /etc/etcd ! -type l -user etcd")) {
+      expect(owned).toBe("/etc/etcd/mine\n/etc/etcd/mine/key");
+    }
+    expect(await processes()).toEqual(before);
+    await expectRepaired();
+  });
+
+  test.each([
+    ["up", "yes"],
+    ["restore", CLUSTER_NAME],
+  ])(
+    "%s: follows no link that the user etcd creates in /etc/etcd during the question",
+    async (command, answer) => {
+      await lab.succeeds("backup", "take");
+      await lab.on(
+        "etcd02",
+        "install -d -m 700 /root/keys; echo secret | install -m 600 /dev/stdin /root/keys/key",
+      );
+      await lab.on("etcd02", "chown -R etcd:etcd /etc/etcd");
+      const swap = (): Promise<string> =>
+        lab.on("etcd02", 'cd /etc/etcd; runuser -u etcd -- sh -ec "$1"', SWAP);
+      await answerPrompt(lab, [...CLI, command, "--timeout", TIMEOUT], /\[y\/N\]|cluster's name:/, () =>
+        swap().then(() => answer),
+      );
+
+      expect(await lab.on("etcd02", "cd /root/keys; stat -c '%a %U %n' *; cat key")).toBe(
+        "600 root key\nsecret",
+      );
+      expect(await lab.on("etcd02", "find /etc/etcd -type l; grep -rx secret /etc/etcd || :")).toBe(
+        "/etc/etcd/tls",
+      );
+      expect(await lab.on("etcd02", FOLDER_MODE)).toBe("750 root:etcd");
+      await expectRepaired();
+    },
+  );
+
+  test("up: leaves the user etcd no way to run a command through etcd.env", async () => {
+    const original = await lab.on("etcd02", "cat /etc/etcd/etcd.env; chown etcd /etc/etcd");
+    const replaceFile = (): Promise<string> =>
+      lab.on(
+        "etcd02",
+        'systemd-run --quiet --unit=intruder --uid=etcd sh -ec "$1"; until [ -e /etc/etcd/ready ]; do sleep 0.1; done',
+        INTRUDER,
+      );
+    await answerPrompt(lab, [...CLI, "up"], /\[y\/N\]/, () => replaceFile().then(() => "yes"));
+
+    await lab.on(
+      "etcd02",
+      "rm /etc/etcd/ready; while systemctl --quiet is-active intruder; do sleep 0.1; done",
+    );
+    expect(await lab.on("etcd02", "cat /etc/etcd/etcd.env")).toBe(original);
+    expect(await lab.on("etcd02", "stat -c '%a %U' /etc/etcd/etcd.env")).toBe("644 root");
+    await expectRepaired();
+  });
+
+  test("up: keeps /etc/etcd open to a running etcd whose group has a new ID, and to the next one", async () => {
+    await lab.on("etcd02", "chown etcd:root /etc/etcd; chmod 700 /etc/etcd; groupmod -g 699 etcd");
+    expect(await underLoad(lab, () => up(lab))).toContain("etcd02: restart, the group etcd has a new ID");
+    expect(await lab.on("etcd02", FOLDER_MODE)).toBe("750 root:etcd");
+    await onAll("chmod 755 /etc/etcd");
     await expectRepaired();
   });
 
   test("verify and up: report and repair a deleted unit", async () => {
     await lab.on("etcd02", "rm /etc/systemd/system/etcd.service");
-    expect(await readiness()).toContain("etcd02 would not start again: etcd.service is not enabled");
+    expect(await readiness(lab)).toContain("etcd02 would not start again: etcd.service is not enabled");
     await up(lab);
     await expectRepaired();
   });
@@ -157,7 +212,7 @@ describe("owners and modes", OPTIONS, () => {
     await expectRepaired();
 
     await lab.on("etcd02", "chmod o-rwx /usr/local/bin/etcd");
-    expect(await readiness()).toMatch(/^etcd02 would not start again: .* \/usr\/local\/bin\/etcd$/m);
+    expect(await readiness(lab)).toMatch(/^etcd02 would not start again: .* \/usr\/local\/bin\/etcd$/m);
     await lab.succeeds("roll", "etcd02", "--yes", "--timeout", TIMEOUT);
     await expectRepaired();
 
@@ -169,7 +224,7 @@ describe("owners and modes", OPTIONS, () => {
     await onAll("touch /root/secret; ln -s /root/secret /var/lib/etcd/data/member/link");
     await underLoad(lab, async () => {
       await onAll(NEW_IDS, "700");
-      expect(await readiness()).toMatch(/^warned(\n\w+ would not start again.*){3}$/);
+      expect(await readiness(lab)).toMatch(/^warned(\n\w+ would not start again.*){3}$/);
       await lab.succeeds("pki", "renew", "--all");
       expectRolled(await up(lab));
     });
@@ -179,7 +234,7 @@ describe("owners and modes", OPTIONS, () => {
 
   test("up: creates a deleted user again, and restarts its member", async () => {
     await lab.on("etcd03", "sed -i /^etcd:/d /etc/passwd /etc/shadow /etc/group /etc/gshadow");
-    expect(await readiness()).toContain(
+    expect(await readiness(lab)).toContain(
       "etcd03 would not start again: the user or group etcd does not exist",
     );
     await underLoad(lab, () => up(lab));
@@ -202,9 +257,9 @@ describe("owners and modes", OPTIONS, () => {
   test("roll: names noexec, and stops no member", async () => {
     const fault = noexec("/usr/local/sbin");
     await fault.cause(lab, "etcd02");
-    expect(await readiness()).toContain("etcd02 would not start again");
+    expect(await readiness(lab)).toContain("etcd02 would not start again");
     const before = await processes();
-    expect(await fails("roll", "etcd02", "--yes")).toMatch(/etcd02: .*etcd-check-data\n.*noexec/);
+    expect(await fails(lab, "roll", "etcd02", "--yes")).toMatch(/etcd02: .*etcd-check-data\n.*noexec/);
     expect(await processes()).toEqual(before);
     await fault.undo(lab, "etcd02");
   });
@@ -214,7 +269,7 @@ describe("owners and modes", OPTIONS, () => {
     const limit = "/proc/sys/user/max_user_namespaces";
     await lab.on("etcd02", `echo 0 >/run/limit; mount --bind /run/limit ${limit}`);
     const before = await processes();
-    const [edit = ""] = sudoCommands(await fails("roll", "etcd02", "--yes"));
+    const [edit = ""] = sudoCommands(await fails(lab, "roll", "etcd02", "--yes"));
     expect(await processes()).toEqual(before);
 
     // systemd passes a line number first.
@@ -241,8 +296,10 @@ describe("owners and modes", OPTIONS, () => {
     await underLoad(lab, async () => {
       await onAll(NEW_IDS, "702");
       const before = await processes();
-      expect(await fails(...ROLL)).toMatch(/(etcd0\d: the user etcd cannot use .*own\/server.key.*\n){3}/);
-      expect(await fails(...RESTORE)).toContain("on one machine at a time, let the group etcd read");
+      expect(await fails(lab, ...ROLL)).toMatch(
+        /(etcd0\d: the user etcd cannot use .*own\/server.key.*\n){3}/,
+      );
+      expect(await fails(lab, ...RESTORE)).toContain("on one machine at a time, let the group etcd read");
       expect(await processes()).toEqual(before);
 
       for (const name of THREE) {
@@ -251,129 +308,5 @@ describe("owners and modes", OPTIONS, () => {
       }
     });
     await expectRepaired();
-  });
-});
-
-/** Restarts a member with the data that the last restore has moved away, as a VM snapshot would. */
-async function returnToOldData(machine: string): Promise<void> {
-  await lab.on(
-    machine,
-    `systemctl stop etcd; cd /var/lib/etcd; rm -r data/member
-     mv "$(ls -d old-data-*.prod-* | tail -n 1)/member" data/; systemctl start --no-block etcd`,
-  );
-  await expect.poll(() => unitProperty(lab, machine, "MainPID"), WAIT).not.toBe("0");
-}
-
-describe("disks", OPTIONS, () => {
-  useCluster();
-  const rootDisks = (): Promise<string[]> =>
-    onAll("mountpoint -q /var/lib/etcd || find /var/lib/etcd -printf '%p %s %T@\n'");
-
-  test("etcd: starts even if the mount point cannot be recorded, and records it only once", async () => {
-    await lab.on("etcd01", "mkdir /etc/etcd/data-mount.new");
-    for (const name of THREE) await moveDataToDisk(lab, name);
-    expect(await onAll("cat /etc/etcd/data-mount")).toEqual(["/", "/var/lib/etcd", "/var/lib/etcd"]);
-
-    await lab.on("etcd01", "rmdir /etc/etcd/data-mount.new");
-    const restart = "systemctl restart etcd; stat -c '%i %y' /etc/etcd/data-mount";
-    expect(await lab.on("etcd01", restart)).toBe(await lab.on("etcd01", restart));
-  });
-
-  test("up, roll and restore: write nothing to the root disks, which have old logs", async () => {
-    await lab.succeeds("backup", "take");
-    await etcdctl(lab, "put", "colour", "blue");
-    await Promise.all(THREE.map((name) => lab.reboot(name)));
-    await lab.on("etcd01", "rm -r /var/lib/etcd/data");
-    await onAll(
-      "! systemctl start etcd; journalctl --sync; journalctl -u etcd | grep 'which is not mounted'",
-    );
-
-    const before = await rootDisks();
-    for (const args of [UP, ROLL, RESTORE]) {
-      const output = await refuses(lab, args);
-      expect(output).toMatch(
-        /(etcd0\d: its data was on a disk at \/var\/lib\/etcd, which is not mounted\n){3}/,
-      );
-      expect(output).not.toMatch(/delete-data|restore --from/);
-      expect(sudoCommands(output), "one command for machines with and without a log").toHaveLength(1);
-    }
-    await lab.succeeds("down", "--yes");
-    expect(await rootDisks()).toEqual(before);
-  });
-
-  test("up: starts the other members, and then names the missing disk", async () => {
-    for (const name of ["etcd01", "etcd02"]) await mountDisk(lab, name);
-    const before = await rootDisks();
-    expect(await fails(...UP)).toMatch(/(etcd0[12]: started[^]*){2}etcd03: its data was on a disk/);
-    expect(await rootDisks()).toEqual(before);
-    expect(await colour(), "lost write").toBe("blue");
-  });
-
-  test("up: does without a disk after its advice, and does not start the old log", async () => {
-    await lab.on("etcd03", sudoCommands(await fails(...UP))[0]!);
-    expect(await up(lab)).toContain("etcd03: promoted");
-  });
-
-  test("up: names a returning disk after it has started the others, even without a quorum at first", async () => {
-    await lab.succeeds("down", "--yes");
-    await mountDisk(lab, "etcd03");
-    const output = await fails(...UP);
-    expect(output).toContain("etcd03 has the data of member");
-    await lab.on("etcd03", sudoCommands(output)[0]!);
-    expect(await up(lab)).toContain("etcd03: promoted");
-  });
-
-  test("roll: does not restart a member with the data from before a restore", async () => {
-    await lab.succeeds(...RESTORE);
-    await returnToOldData("etcd02");
-
-    const output = await refuses(lab, ROLL);
-    expect(output).toMatch(/etcd02 has the data of member[^]*have to wait:\n.*etcd0[13]: restart/);
-    await lab.on("etcd02", sudoCommands(output)[0]!);
-    expect(await up(lab)).toContain("etcd02: promoted");
-  });
-
-  test("up: keeps the only copy of the newest writes, which a restore brings back as documented", async () => {
-    await lab.succeeds(...RESTORE, "--start-over");
-    await etcdctl(lab, "put", "colour", "red");
-    await lab.on("etcd03", "systemctl stop etcd");
-    await Promise.all(["etcd01", "etcd02"].map(returnToOldData));
-    await lab.on("etcd01", "systemctl start etcd");
-    await lab.on("etcd02", "systemctl start etcd");
-    expect(await fails(...UP)).toMatch(/etcd03 has the data of member[^]*#data-of-an-unknown-member/);
-
-    const copy = 'ssh "admin@$1" sudo cat /var/lib/etcd/data/member/snap/db >newest.db';
-    expect((await lab.shell(copy, lab.address("etcd03"))).code).toBe(0);
-    await lab.succeeds(...RESTORE, "--from", "newest.db");
-    expect(await colour(), "lost write").toBe("red");
-  });
-
-  test("up: accepts a new disk in place of the missing one", async () => {
-    await unmountDisk(lab, "etcd01");
-    await lab.on("etcd01", `rm -r ${DISK}; mkdir ${DISK}`);
-    await mountDisk(lab, "etcd01");
-    expect(await up(lab)).toContain("etcd01: promoted");
-  });
-
-  test("up and down: remove machines whose disks are missing", async () => {
-    await unmountDisk(lab, "etcd03");
-    await lab.define({ members: ["etcd01", "etcd02"] });
-    expect(await up(lab)).toContain("etcd03: uninstalled etcd; its data remains on the disk of");
-    await expectVoters(lab, ["etcd01", "etcd02"]);
-
-    await unmountDisk(lab, "etcd02");
-    const output = await lab.succeeds("down", "--yes", "--delete-data");
-    expect(output).toContain("etcd02: uninstalled etcd; its data remains on the disk of /var/lib/etcd");
-    expect(await onAll("ls /etc/etcd 2>/dev/null || :")).toEqual(["", "data-mount", "data-mount"]);
-  });
-
-  test("up: refuses machines whose missing disks have the data of a deleted cluster, until its advice is followed", async () => {
-    await lab.define({ members: THREE });
-    const output = await refuses(lab, UP);
-    for (const name of ["etcd02", "etcd03"]) {
-      expect(output).toMatch(problemRow(name, "an earlier member has left its data"));
-      await lab.on(name, sudoCommands(output)[0]!);
-    }
-    await up(lab);
   });
 });

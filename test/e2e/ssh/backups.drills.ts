@@ -8,6 +8,7 @@ import {
   expectVoters,
   hourlyBackup,
   interrupt,
+  readiness,
   refuses,
   RESTORE,
   TIMEOUT,
@@ -176,10 +177,19 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     expect(await etcdctl(lab, "user", "list")).toBe("etcd01\netcd04\noperator\nrenamed\nroot\n");
   });
 
-  test("up: stops the timer if backups are turned off, and only down --delete-backups deletes them", async () => {
+  test("up: stops the timer if backups are turned off", async () => {
     await lab.define({ backup: false });
     expect(await up(lab)).not.toContain("restarting");
     expect(await lab.on("etcd01", "systemctl is-active etcd-backup.timer || true")).toBe("inactive");
+  });
+
+  test("verify: checks the readiness for a reboot even without backups", async () => {
+    expect(await readiness(lab)).toMatch(/^passed(\n\w+ would start again){3}$/);
+    await lab.on("etcd01", "systemctl disable etcd");
+    expect(await readiness(lab)).toContain("etcd01 would not start again: etcd.service is not enabled");
+  });
+
+  test("down: deletes the backups with --delete-backups, even if they are turned off", async () => {
     expect(await backupsOn("etcd01")).not.toEqual([]);
     await lab.succeeds("down", "--yes", "--delete-backups");
     expect(await backupsOn("etcd01")).toEqual([]);

@@ -5,10 +5,14 @@ import {
   etcdctl,
   expectSetting,
   expectVoters,
+  fails,
   problemRow,
+  readiness,
   refuses,
   RESTORE,
+  sudoCommands,
   underLoad,
+  unitProperty,
   up,
   UP,
   voters,
@@ -20,6 +24,9 @@ import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const ONE = ["etcd01"];
+const FORCE = "ETCD_FORCE_NEW_CLUSTER=true";
+const FORCE_DROP_IN = "/etc/systemd/system/etcd.service.d/force.conf";
+const MAY_BE_NEWER = "--force-new-cluster on etcd01, so the data of etcd02 and etcd03 may be newer";
 
 let lab: SshLab;
 
@@ -36,6 +43,16 @@ function useCluster(machines: readonly string[]): void {
 
 const memberOn = (name: string, machine: string): LabMember => ({ name, address: lab.address(machine) });
 const colour = (): Promise<string> => etcdctl(lab, "get", "colour");
+
+const firstProcess = (): Promise<string> => unitProperty(lab, "etcd01", "InvocationID");
+const writeDropIn = (machine: string, settings: string): Promise<string> =>
+  lab.on(machine, `echo "$1" | install -Dm 644 /dev/stdin ${FORCE_DROP_IN}`, `[Service]\n${settings}`);
+
+/** Stops the other members, and restarts etcd01 with its present files. */
+async function restartAlone(): Promise<void> {
+  for (const name of ["etcd02", "etcd03"]) await lab.on(name, "systemctl stop etcd");
+  await lab.on("etcd01", "systemctl daemon-reload; systemctl restart etcd");
+}
 
 describe("one member", OPTIONS, () => {
   useCluster(ONE);
@@ -144,6 +161,99 @@ describe("three members", OPTIONS, () => {
     expect(await colour(), "lost write").toContain("blue");
   });
 
+  test("up: deletes only the line with --force-new-cluster, without a restart, even with no other work", async () => {
+    await lab.on("etcd01", `echo '# ${FORCE}' >>/etc/etcd/etcd.env`);
+    const before = [await lab.on("etcd01", "cat /etc/etcd/etcd.env"), await firstProcess()];
+    await lab.on("etcd01", `echo ' ETCD_FORCE_NEW_CLUSTER="1"' >>/etc/etcd/etcd.env`);
+    expect(await readiness(lab)).toMatch(
+      /^warned\netcd01 would split the cluster .* \/etc\/etcd\/etcd.env$/m,
+    );
+
+    const output = await up(lab);
+    expect(output).toContain("etcd01: deleted ETCD_FORCE_NEW_CLUSTER");
+    expect(output).not.toContain("may be newer");
+    expect([await lab.on("etcd01", "cat /etc/etcd/etcd.env"), await firstProcess()]).toEqual(before);
+    expect(await readiness(lab)).toMatch(/^passed/);
+  });
+
+  test("up: warns about newer data after --force-new-cluster, and the next reboot splits nothing", async () => {
+    await lab.on("etcd01", `echo ${FORCE} >>/etc/etcd/etcd.env`);
+    await restartAlone();
+    expect(await up(lab, "--dry-run")).toContain(MAY_BE_NEWER);
+    expect(await up(lab)).toMatch(/deleted ETCD_FORCE_NEW_CLUSTER[^]*moved its data/);
+
+    const members = await voters(lab);
+    await underLoad(lab, async () => {
+      await lab.reboot("etcd01");
+      await lab.on("etcd01", "systemctl start etcd");
+    });
+    expect(await voters(lab)).toEqual(members);
+  });
+
+  test.each([
+    ["a variable", `Environment="TZ=UTC" "${FORCE}"`, FORCE_DROP_IN],
+    ["a flag", "ExecStart=\nExecStart=/usr/local/bin/etcd --force-new-cluster", FORCE_DROP_IN],
+    ["an env file", "EnvironmentFile=-/etc/default/force", "/etc/default/force"],
+  ])(
+    "up and restore: start no member whose drop-in forces a new cluster with %s",
+    async (_, settings, file) => {
+      await lab.on("etcd01", `echo ${FORCE} >/etc/default/force; systemctl stop etcd`);
+      await writeDropIn("etcd01", settings);
+      for (const args of [UP, RESTORE]) {
+        expect(await refuses(lab, args, ONE)).toContain(`etcd01: ${file} sets --force-new-cluster`);
+      }
+
+      await writeDropIn(
+        "etcd01",
+        `Environment=ETCD_FORCE_NEW_CLUSTER=false\n# ${settings.split("\n").at(-1)}`,
+      );
+      expect(await up(lab)).toContain("etcd01: started");
+    },
+  );
+
+  test("up: adds no member while a drop-in forces a new cluster, and its advice needs no restart", async () => {
+    await writeDropIn("etcd01", `Environment=${FORCE}`);
+    await restartAlone();
+    const before = await firstProcess();
+    expect(await readiness(lab)).toContain(`--force-new-cluster is set in ${FORCE_DROP_IN}`);
+    expect(await fails(lab, ...UP)).toMatch(/have to wait:(\n.*etcd0[23]: add.*){2}/);
+    await expectVoters(lab, ONE);
+
+    await lab.on("etcd01", `rm ${FORCE_DROP_IN}`);
+    const output = await fails(lab, ...UP);
+    expect(output, "systemd has not reloaded yet").toContain("etcd.service sets --force-new-cluster");
+    await lab.on("etcd01", sudoCommands(output)[0]!);
+    expect(await up(lab)).toContain(MAY_BE_NEWER);
+    await expectVoters(lab, THREE);
+    expect(await firstProcess()).toBe(before);
+  });
+
+  test("up: stops before it moves aside the data of members that a forced member removes during the run", async () => {
+    await lab.on("etcd01", `echo ${FORCE} >>/etc/etcd/etcd.env`);
+    await restartAlone();
+    await lab.on("etcd01", "systemctl stop etcd; sed -i /FORCE/d /etc/etcd/etcd.env");
+    await Promise.all(["etcd02", "etcd03"].map((name) => lab.on(name, "systemctl start etcd")));
+    await etcdctl(lab, "put", "majority", "yes");
+    expect(await fails(lab, ...UP)).toMatch(
+      /etcd01 has removed the other members.*may be newer\n.*#data-of-an-unknown/,
+    );
+
+    const copy = 'ssh "admin@$1" sudo cat /var/lib/etcd/data/member/snap/db >newest.db';
+    await lab.on("etcd02", "systemctl stop etcd");
+    expect((await lab.shell(copy, lab.address("etcd02"))).code).toBe(0);
+    await lab.succeeds(...RESTORE, "--from", "newest.db");
+    expect(await etcdctl(lab, "get", "majority"), "lost write").toBe("majority\nyes\n");
+  });
+
+  test("up: names the line with --force-new-cluster even if it refuses to run", async () => {
+    await lab.on("etcd01", `echo ${FORCE} >>/etc/etcd/etcd.env`);
+    await lab.on("etcd02", "mv /etc/etcd/cdktf-etcd.json /root/");
+    expect(await refuses(lab, UP)).toMatch(/^warning: etcd01: .* delete ETCD_FORCE_NEW_CLUSTER from/m);
+    await lab.on("etcd01", "sed -i /ETCD_FORCE_NEW_CLUSTER/d /etc/etcd/etcd.env");
+    await lab.on("etcd02", "mv /root/cdktf-etcd.json /etc/etcd/");
+    expect(await up(lab)).toContain("no changes");
+  });
+
   test("up: swaps the names of two members", async () => {
     const { etcd01, etcd02, etcd03 } = await voters(lab);
     await lab.define({ members: [memberOn("etcd02", "etcd01"), memberOn("etcd01", "etcd02"), "etcd03"] });
@@ -186,8 +296,17 @@ describe("three members", OPTIONS, () => {
     expect(await colour(), "lost write").toBe("colour\nblue\n");
   });
 
-  test("up: moves a member away from a machine whose disk has become read-only", async () => {
+  test("up and restore: start no member on a new machine whose drop-in forces a new cluster", async () => {
     await lab.add("spare");
+    await writeDropIn("spare", `Environment=${FORCE}`);
+    await lab.define({ members: [...THREE, "spare"] });
+    for (const args of [RESTORE, [...UP, "--dry-run"]]) {
+      expect(await refuses(lab, args)).toContain(`spare: ${FORCE_DROP_IN} sets --force-new-cluster`);
+    }
+    await lab.on("spare", `rm ${FORCE_DROP_IN}`);
+  });
+
+  test("up: moves a member away from a machine whose disk has become read-only", async () => {
     await lab.on("etcd03", "for path in /etc /var/lib; do mount --bind -o ro $path $path; done");
     await lab.define({ members: ["etcd01", "etcd02", memberOn("etcd03", "spare")] });
     const output = await underLoad(lab, () => up(lab), ["etcd01", "etcd02", "spare"]);

@@ -33,6 +33,24 @@ export async function refuses(
   return output;
 }
 
+/** Runs a command that must fail, and may change the machines. @returns its output */
+export async function fails(lab: SshLab, ...args: readonly string[]): Promise<string> {
+  const { code, output } = await lab.run(...args);
+  console.log(`$ cdktf-etcd ${args.join(" ")}\n${output}`);
+  expect(code, output).toBe(4);
+  return output;
+}
+
+/** Returns the outcome and the reasons of the check `reboot-readiness`. */
+export async function readiness(lab: SshLab, ...args: readonly string[]): Promise<string> {
+  const { stdout } = await lab.run("verify", "--output", "json", "--call-timeout", "30s", ...args);
+  const { checks } = JSON.parse(stdout) as {
+    checks: { id: string; outcome: string; results: { reason: string }[] }[];
+  };
+  const { outcome, results } = checks.find(({ id }) => id === "reboot-readiness")!;
+  return [outcome, ...results.map(({ reason }) => reason)].join("\n");
+}
+
 /** Matches a row of the table of problems. */
 export const problemRow = (machine: string, message: string): RegExp =>
   new RegExp(`^\\W*${machine}\\b.*${message}`, "m");
@@ -152,13 +170,13 @@ export async function answerPrompt(
   lab: SshLab,
   words: readonly string[],
   prompt: RegExp,
-  answer: string,
+  answer: string | (() => Promise<string>),
 ): Promise<string> {
   const terminal =
     'rm -f keyboard; mkfifo keyboard; script --quiet --flush --return --command "$1" /dev/null <>keyboard';
   const running = lab.start(["/bin/sh", "-ec", terminal, "sh", words.map((word) => `'${word}'`).join(" ")]);
   await printed(running, prompt);
-  await lab.write("keyboard", `${answer}\r`);
+  await lab.write("keyboard", `${typeof answer === "string" ? answer : await answer()}\r`);
   const { code, output } = await running.result;
   expect(code, output).toBe(0);
   return stripVTControlCharacters(output);
