@@ -45,7 +45,7 @@ function ownershipProblem(fleet: Fleet, host: Host, { existing }: Facts): Proble
   if (record === undefined && isOurMember) {
     return {
       message: `${MACHINE.recordFile} is missing`,
-      remedy: `${copyRecord}; first delete any link there`,
+      remedy: `delete any link in its place; ${copyRecord}`,
     };
   }
   if (record === undefined || fleet.isOwn(host)) return undefined;

@@ -106,8 +106,11 @@ describe.skipIf(labProblem() !== undefined)("advice over SSH", { timeout: STEP_M
   test.each([[["etcd02"]], [THREE]])("up: advises copying the missing record to %j", async (names) => {
     const before = await processes();
     for (const name of names) await lab.on(name, "rm /etc/etcd/cdktf-etcd.json");
+    await lab.on("etcd02", "ln -s /etc/shadow /etc/etcd/cdktf-etcd.json");
     const output = await refuses(lab, UP);
     expect(output).not.toMatch(/another etcd|take it over|stop that program/);
+    expect(output).toMatch(problemRow("etcd02", "is missing +delete any link"));
+    await lab.on("etcd02", "rm /etc/etcd/cdktf-etcd.json");
     for (const name of names) {
       const [, file, copy] = problemRow(name, " (/\\S+) is missing.*or from (\\S+)").exec(output)!;
       await operator('ssh "admin@$1" sudo tee "$2" <"$3"', lab.address(name), file!, copy!);
