@@ -214,7 +214,7 @@ describe.skipIf(labProblem() !== undefined)("advice over SSH", { timeout: STEP_M
     await lab.acceptHostKey("etcd01");
     await sendCas("etcd01");
     await sendPairs("etcd01", "old");
-    const steps = linkedSection(await up(lab), "wrong hands").match(/^\d\. .*/gm)!;
+    const steps = linkedSection(await up(lab), "wrong hands").match(/^\d\. .*(\n {3}.*)*/gm)!;
     async function roll(step: string): Promise<void> {
       const words = /`cdktf-etcd (.*)`/.exec(step)![1]!.split(" ");
       expectRolled(await underLoad(lab, () => lab.succeeds(...words, "--yes", "--timeout", TIMEOUT)));
