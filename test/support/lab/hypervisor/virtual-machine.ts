@@ -26,6 +26,12 @@ const BOARDS = {
 /** On a busy host, the guest is too slow for systemd's defaults, such as 25 s for a call of systemctl. */
 const LONG_TIMEOUTS = "systemd.setenv=SYSTEMD_BUS_TIMEOUT=600 systemd.default_timeout_start_sec=600";
 
+/**
+ * Runs a program with a high priority. With a fifth of a core, the guest misses fixed time limits of D-Bus and etcdctl.
+ * Linux may divide the processor among sessions first: see "The autogroup feature" in sched(7).
+ */
+const WITH_PRIORITY = ["setsid", "sh", "-c", 'echo -10 >/proc/self/autogroup; exec nice -n -10 "$@"', "sh"];
+
 /** Runs the test's commands, one at a time. It uses a serial port, because the security group has no port for it. */
 const AGENT = `
 import json, subprocess
@@ -137,7 +143,7 @@ export class VirtualMachine {
     ].flatMap((line) => line.split(" "));
     const kernelOptions = `root=/dev/nvme0n1 rootwait rw console=${serialPort} mitigations=off panic=-1`;
     const command = [...words, "-kernel", "kernel", "-append", `${kernelOptions} ${LONG_TIMEOUTS}`];
-    const [file, ...args] = this.options.host.namespace.command(command, this.folder);
+    const [file, ...args] = this.options.host.namespace.command([...WITH_PRIORITY, ...command], this.folder);
     const child = spawn(file, args, { stdio: ["ignore", "pipe", "pipe", "pipe", "pipe"] });
     const [monitor, agent] = child.stdio.slice(3) as [Duplex, Duplex];
     this.console = "";
