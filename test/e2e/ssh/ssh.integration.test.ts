@@ -170,7 +170,10 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     await unmountDisk(lab, "etcd03");
     const missing = await refuses(lab, UP);
     expect(missing).toContain("etcd03: its data was on a disk at /var/lib/etcd, which is not mounted");
-    await lab.on("etcd03", sudoCommands(missing)[0]!);
+    const [command = ""] = sudoCommands(missing);
+    await expect(lab.on("etcd03", command)).rejects.toThrow("the root disk has a log");
+    await lab.on("etcd03", "cd /var/lib/etcd; mv data old-data-20260101T000000Z");
+    await lab.on("etcd03", command);
     expect(await up(lab)).toContain("etcd03: promoted to a voting member");
 
     await lab.on("etcd03", "systemctl stop etcd");
