@@ -84,7 +84,9 @@ export class SshDeployment implements Deployment {
     }
     // A refusal would end the run before it deletes the line.
     for (const { label } of this.withForcingLine) {
-      io.onLine(`warning: ${label}: a restart splits the cluster until you or \`up\` delete ${FORCING_LINE}`);
+      io.onLine(
+        `warning: ${label}: a restart splits the cluster until you or ${quotedCommand("up")} delete ${FORCING_LINE}`,
+      );
     }
     this.machines = new SshMachines(fleet, options, io, await preflight(fleet, io.onLine, isDryRun));
     checkPki(fleet, options, io);

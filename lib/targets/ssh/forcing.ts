@@ -1,6 +1,6 @@
 /**
  * Finds `--force-new-cluster`, which an admin may have left behind. At each start with it, a member removes all others
- * from its member list, and drops the writes that it has missed: https://github.com/etcd-io/etcd/issues/14009
+ * from its member list, and drops the writes that it has missed.
  */
 import { findByName, type ClusterState } from "../../changes/cluster-state";
 import type { Diagnostic } from "../../common/errors";
