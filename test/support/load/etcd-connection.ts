@@ -12,6 +12,13 @@ export interface TlsFiles {
 const CALL_TIMEOUT_MS = 2000;
 
 /**
+ * Since version 25, Node rejects an IP address as the TLS server name (DEP0123). With earlier versions, the client also
+ * checks that the certificate has the member's address.
+ */
+const SERVER_NAME =
+  parseInt(process.versions.node, 10) >= 25 ? { "grpc.ssl_target_name_override": "localhost" } : {};
+
+/**
  * A client for one endpoint, with one attempt per call. It does not use the project's own client, so that a bug there
  * cannot hide lost writes.
  */
@@ -25,6 +32,7 @@ export function connect(endpoint: string, tls: TlsFiles | undefined, timeoutMs =
     // By default, etcd3 retries writes after a timeout: https://github.com/microsoft/etcd3#usage
     faultHandling: { host: () => noop, global: noop },
     grpcOptions: {
+      ...SERVER_NAME,
       "grpc.enable_http_proxy": 0,
       // Without this, a new client would reuse a broken connection.
       "grpc.use_local_subchannel_pool": 1,

@@ -8,6 +8,9 @@ import type { Fault } from "../fault";
 import type { ExpectedFinding, InjectedFault } from "../support/findings";
 import type { FaultSetup } from "../support/setup";
 
+/** Whether the TLS handshake already fails with RSA 1024, as with OpenSSL's security level 2. */
+const REFUSES_WEAK_KEYS = parseInt(process.versions.node, 10) >= 24;
+
 const DAY_MS = 24 * 60 * 60 * 1000;
 const inDays = (days: number): Date => new Date(Date.now() + days * DAY_MS);
 
@@ -107,8 +110,10 @@ export const certificateFaults: readonly Fault[] = [
     transport: "mTLS",
     inject: async (setup) =>
       serverCertificate(setup, await issue(setup, "weak", { key: "RSA 1024" }), {
-        check: "server-certificate",
-        reason: /RSA.*1024/,
+        ...(REFUSES_WEAK_KEYS
+          ? { check: "member-answers", kind: "server-certificate-invalid" }
+          : { check: "server-certificate" }),
+        reason: /has a key that is too short: RSA 1024/,
       }),
   },
   {
