@@ -145,7 +145,14 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
     const output = await run(`mkdir -p /etc/etcd; cd /etc/etcd; mkdir -m 0750 live 'old keys' shared
       ln -s '../old keys/a.key' live/a.key; chgrp etcd shared; setpriv() { false; }
       closed_folders /etc/etcd/{live,shared,missing}/a.key`);
-    expect(output).toBe("tag closedFolders /etc/etcd/live\n/etc/etcd/old keys\0");
+    expect(output).toBe("tag closedFolders 750 /etc/etcd/live\n750 /etc/etcd/old keys\0");
+  });
+
+  test("protect_config: fails if only a wider ACL mask would let etcd in", async () => {
+    const output = await run(`install -d -o etcd -g etcd -m 750 /etc/etcd
+      setfacl --modify user:1234:rx /etc/etcd; chmod 700 /etc/etcd
+      set +e; (set -e; protect_config) 2>&1; stat -c ' %U %a' /etc/etcd`);
+    expect(output).toMatch(/its ACL keeps out the group of etcd[^]* etcd 700$/);
   });
 
   // The preflight would take a member in a crash loop for another program, and refuse to repair it.

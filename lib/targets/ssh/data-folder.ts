@@ -1,4 +1,5 @@
 /** Checks `etcd.dataDir` on the machines. `up` changes owners in this folder, and `down` deletes in it. */
+import { constants } from "node:fs";
 import { posix } from "node:path";
 import { UsageError } from "../../common/errors";
 import { quoteForShell } from "../../common/messages";
@@ -56,10 +57,13 @@ export function* dataFolderProblems(
   }
 
   // Even for a running member, this is not just a warning: it would not start again.
-  for (const folder of lines(closedFolders)) {
+  for (const line of lines(closedFolders)) {
+    const [, mode = "", folder = ""] = /^(\d+) (.*)/.exec(line) ?? [];
+    // If the user etcd owns the folder, only the owner's permissions apply.
+    const who = (parseInt(mode, 8) & constants.S_IXUSR) === 0 ? "a" : "go";
     yield {
       message: `the user etcd cannot enter ${folder}`,
-      remedy: `check that no secret in it is world-readable, then run \`sudo chmod o+x ${quoteForShell(folder)}\``,
+      remedy: `check that no secret in it is world-readable, then run \`sudo chmod ${who}+x ${quoteForShell(folder)}\``,
     };
   }
 }

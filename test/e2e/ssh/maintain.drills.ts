@@ -135,7 +135,8 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     await lab.on("etcd02", "chown root /etc/etcd; chmod 0755 /etc/etcd");
     expect(output).toContain("found 4 problems");
     for (const folder of folders) expect(output).toMatch(problemRow("etcd03", `cannot enter ${folder} `));
-    for (const [, command = ""] of output.matchAll(/`(sudo chmod o.*)`/g)) await lab.on("etcd03", command);
+    for (const [, command = ""] of output.matchAll(/`(sudo chmod go\+x .*)`/g))
+      await lab.on("etcd03", command);
     await lab.succeeds(...RESTORE);
   });
 
