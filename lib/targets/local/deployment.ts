@@ -3,6 +3,7 @@ import { relative } from "node:path";
 import type { BackupStore, Restore, RestoreMachines } from "../../backups/backup";
 import type { ClusterState } from "../../changes/cluster-state";
 import { describeStep, isWanted, type Step } from "../../changes/compare";
+import { movedDataNote, newerDataWarning } from "../../changes/existing-data";
 import { tlsFilesOf, type LocalCluster } from "../../cluster/cluster";
 import { evenCountWarning } from "../../cluster/members";
 import { outputsOf } from "../../cluster/outputs";
@@ -127,12 +128,13 @@ export class LocalDeployment implements Deployment {
     };
 
     return {
-      infrastructure: { ...NO_WORK, run: begin },
+      infrastructure: { ...NO_WORK, notes: newerDataWarning(steps, clusterState), run: begin },
       cleanUp: { ...NO_WORK, summary, run: finish },
       describe: (step) => {
         const member = cluster.members.find(({ name }) => name === step.member);
         if (member === undefined || step.kind !== "add") return describeStep(step);
-        return `${describeStep(step)}, with its own ports ${new URL(member.clientUrl).port} and ${new URL(member.peerUrl).port}`;
+        const ports = `${new URL(member.clientUrl).port} and ${new URL(member.peerUrl).port}`;
+        return `${describeStep(step)}, with its own ports ${ports}${movedDataNote(step, clusterState)}`;
       },
       outputs: () => outputsOf(cluster),
     };

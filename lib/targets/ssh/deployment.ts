@@ -2,6 +2,7 @@ import type { Restore, RestoreMachines } from "../../backups/backup";
 import type { BlockedMember } from "../../changes/blocked";
 import type { ClusterState, UnreachableMember } from "../../changes/cluster-state";
 import { planSteps, describeStep, type Step } from "../../changes/compare";
+import { movedDataNote, newerDataWarning } from "../../changes/existing-data";
 import { urlHost } from "../../cluster/addresses";
 import { evenCountWarning } from "../../cluster/members";
 import { outputsOf } from "../../cluster/outputs";
@@ -26,7 +27,6 @@ import { describeRepairs } from "./access";
 import { SshBackupStore } from "./backups";
 import { checkPki, memberCertificates } from "./certificates";
 import type { Fleet } from "./fleet";
-import { newerDataWarning } from "./forcing";
 import type { Host } from "./host";
 import { SshMachines } from "./machines";
 import { refuseMovedClients, refuseMovedPeers, refuseOtherAddress } from "./network";
@@ -140,7 +140,7 @@ export class SshDeployment implements Deployment {
     const forced = fleet.own
       .filter((host) => fleet.installedOn(host).forcing.isFound)
       .map(({ label }) => label);
-    const notes = newerDataWarning(forced, clusterState);
+    const notes = newerDataWarning(steps, clusterState, forced);
     if (receivers.length > 0) notes.push(`copy etcd ${fleet.cluster.etcd.release} to ${joinAnd(receivers)}`);
 
     const run = async (): Promise<void> => {
@@ -160,7 +160,7 @@ export class SshDeployment implements Deployment {
     return {
       infrastructure: { ...NO_WORK, summary: repairs, notes, run },
       cleanUp: { ...NO_WORK, summary: [...updates, ...cleanUps], run: finish },
-      describe: describeStep,
+      describe: (step) => describeStep(step) + movedDataNote(step, clusterState),
       outputs: () => outputsOf(fleet.cluster),
     };
   }

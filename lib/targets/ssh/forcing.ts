@@ -2,9 +2,7 @@
  * Finds `--force-new-cluster`, which an admin may have left behind. At each start with it, a member removes all others
  * from its member list, and drops the writes that it has missed.
  */
-import { findByName, type ClusterState } from "../../changes/cluster-state";
 import type { Diagnostic } from "../../common/errors";
-import { joinAnd } from "../../common/messages";
 import { MACHINE } from "../../rendering/machine-layout";
 import { lines, type Facts } from "./host";
 
@@ -40,25 +38,3 @@ const forcedByUnitFile = (file: string): Diagnostic => ({
     "then run the same command again",
   ].join("\n"),
 });
-
-/**
- * Returns the plan's warning about members that a different member may have removed with `--force-new-cluster`. Their
- * data is moved aside when they join again. Empty if there are none.
- *
- * @param forced names of the members on whose machines the flag was found
- */
-export function newerDataWarning(forced: readonly string[], state: ClusterState): string[] {
-  const { actual, listed, hasQuorum } = state;
-  // Without a quorum, the member list is not known.
-  const mayBeRemoved = (name: string): boolean =>
-    forced.some((other) => other !== name) && (!hasQuorum || findByName(listed, name) === undefined);
-  const names = actual
-    .filter(({ name, data }) => data === "kept" && mayBeRemoved(name))
-    .map(({ name }) => name);
-  if (names.length === 0) return [];
-
-  return [
-    `warning: found --force-new-cluster on ${joinAnd(forced)}, so the data of ${joinAnd(names)} may be newer than the cluster's`,
-    "  a member's data is moved aside when it joins again: first see docs/recovery.md#data-of-an-unknown-member",
-  ];
-}

@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { CliProject } from "../../support/cli";
 import { freePorts } from "../../support/free-ports";
 import { RawMember } from "../../support/raw-member";
-import { SLOW_MS } from "../../support/timeouts";
+import { SLOW_MS, WAIT } from "../../support/timeouts";
 
 async function deployOneMember(): Promise<CliProject> {
   const project = await CliProject.create({ members: 1, tls: false });
@@ -72,6 +72,21 @@ describe("a new member", { timeout: SLOW_MS }, () => {
     const [advice = ""] = /etcdctl member update [^`]+/.exec(stderr) ?? [];
     await project.succeeds(...advice.replace("URL", peerUrl).split(" "));
     await project.succeeds("up");
+  });
+
+  test("up: says in the plan that it moves the data of a removed member aside, and that it may be newer", async () => {
+    const project = await deployOneMember();
+    await project.define({ members: 2, tls: false });
+    expect(await project.succeeds("up")).not.toMatch(/moved|may be newer/);
+    const [, id = ""] =
+      /^(\w+), started, etcd-1,/m.exec(await project.succeeds("etcdctl", "member", "list")) ?? [];
+    // etcd refuses this until the members have been connected for five seconds.
+    await vi.waitFor(() => project.succeeds("etcdctl", "member", "remove", id), WAIT);
+
+    const output = await project.succeeds("up");
+
+    expect(output).toMatch(/^warning: the data of etcd-1 may be newer.*\n.*#data-of-an-unknown-member$/m);
+    expect(output).toMatch(/^etcd-1: add, .*; its existing data is moved aside\n[^]*etcd-1: moved its data/m);
   });
 
   test("up: counts the peers in its list as voters if all other files are lost", async () => {

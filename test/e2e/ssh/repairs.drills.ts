@@ -179,7 +179,9 @@ describe("three members", OPTIONS, () => {
   test("up: warns about newer data after --force-new-cluster, and the next reboot splits nothing", async () => {
     await lab.on("etcd01", `echo ${FORCE} >>/etc/etcd/etcd.env`);
     await restartAlone();
-    expect(await up(lab, "--dry-run")).toContain(MAY_BE_NEWER);
+    const plan = await up(lab, "--dry-run");
+    expect(plan).toContain(MAY_BE_NEWER);
+    expect(plan.match(/may be newer/g)).toHaveLength(1);
     expect(await up(lab)).toMatch(/deleted ETCD_FORCE_NEW_CLUSTER[^]*moved its data/);
 
     const members = await voters(lab);
@@ -188,6 +190,19 @@ describe("three members", OPTIONS, () => {
       await lab.on("etcd01", "systemctl start etcd");
     });
     expect(await voters(lab)).toEqual(members);
+  });
+
+  test("up: warns about newer data even if --force-new-cluster has left no trace", async () => {
+    await lab.on("etcd01", `echo ${FORCE} >>/etc/etcd/etcd.env`);
+    await restartAlone();
+    await lab.on("etcd01", "sed -i /FORCE/d /etc/etcd/etcd.env; systemctl restart etcd");
+
+    const output = await up(lab);
+    expect(output.match(/^warning: .*may be newer.*\n.*#data-of-an-unknown-member$/gm)).toEqual([
+      expect.stringContaining("warning: the data of etcd02 and etcd03 may be newer"),
+    ]);
+    expect(output).toMatch(/(etcd0[23]: add, new member; its existing data is moved aside\n){2}/);
+    await expectVoters(lab, THREE);
   });
 
   test.each([
