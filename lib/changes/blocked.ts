@@ -79,6 +79,14 @@ export function blockedError(blocked: readonly Diagnostic[], waiting: readonly S
   return new ExternalError(`${causes}${steps && `\nthese steps have to wait:${steps}`}`, { remedy });
 }
 
+/** Returns lines of advice that name each listed member with a `blocker`, and the repair that keeps its data. */
+export function repairsOfListed({ actual, listed }: ClusterState): string[] {
+  return actual.flatMap(({ name, blocker }) => {
+    if (blocker === undefined || findByName(listed, name) === undefined) return [];
+    return [blocker.message, `  ${blocker.remedy.split("\n")[0]}`];
+  });
+}
+
 /** Throws if a target has found blocked members. For commands that change every member without a plan. */
 export function refuseBlocked(blocked: readonly BlockedMember[] = []): void {
   if (blocked.length > 0) throw blockedError(blocked);

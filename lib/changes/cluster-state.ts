@@ -43,7 +43,12 @@ export interface ActualMember {
   readonly logMemberId?: string | undefined;
   /** Why the member must restart, apart from changed settings. @default - it need not */
   readonly restartReason?: string | undefined;
-  /** A problem of the machine that keeps the member from starting, and that only the user can fix. @default - none */
+  /**
+   * A problem of the machine that keeps the member from starting, and that only the user can fix. The first line of its
+   * remedy is a repair that keeps the member's data.
+   *
+   * @default - none
+   */
   readonly blocker?: Diagnostic | undefined;
   /** Whether its next start would remove all other members, which also makes it a `blocker`. @default false */
   readonly forcesNewCluster?: boolean | undefined;

@@ -9,7 +9,7 @@ import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
 import { noMajorityRemedy } from "../verification/checks/same-data";
 import { isCostlyToHash } from "../verification/probes/hashes";
-import { hasUnknownLog, isBlocked, requireUnblocked } from "./blocked";
+import { hasUnknownLog, isBlocked, repairsOfListed, requireUnblocked } from "./blocked";
 import { findByName, isUnavailable, isUnreachable, votersOf, type ClusterState } from "./cluster-state";
 import { isCorrupt, isWanted, type Step } from "./compare";
 import { notComparedError } from "./data-guard";
@@ -44,6 +44,7 @@ const POLL_MS = 100;
 
 export function noQuorum(state: ClusterState): ExternalError {
   const lines = [
+    ...repairsOfListed(state),
     `see ${quotedCommand("verify")}; members that still run must be in the definition until the quorum is back`,
     WAIT_LONGER,
   ];

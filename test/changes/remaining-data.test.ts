@@ -32,3 +32,13 @@ test("noQuorum: also names unreachable members", () => {
   const unreachable = [{ name: "c", cause: "No route to host", check: "ssh c" }];
   expect(remedyFor({ listed: WITH_IDS, unreachable }, true)).toContain("a and c may still have data");
 });
+
+test("noQuorum: first names listed members with a blocker, and only the repair that keeps their data", () => {
+  const actual = ["a", "former"].map((name): ActualMember => {
+    const blocker = { message: `${name}: no disk`, remedy: "mount it\nor move the data" };
+    return { name, isRunning: false, data: "lost", settings: {}, blocker };
+  });
+  const remedy = remedyFor({ listed: WITH_IDS, actual }, true);
+  expect(remedy).toMatch(/^a: no disk\n {2}mount it\nsee [^]*restore/);
+  expect(remedy).not.toMatch(/former|\bmove/);
+});

@@ -315,3 +315,23 @@ test("up: reports a lost quorum, even if a new member's machine is blocked", asy
   expect((await simulation.up())?.message).toContain("the members have no quorum");
   await simulation.repair();
 });
+
+test.each([
+  ["stays", "bcd"],
+  ["leaves", "bde"],
+])("up: without a quorum, first names a blocked member that %s, and its repair helps", async (_, names) => {
+  const simulation = await deploy(3, [
+    ["unmount the disk", 2],
+    ["crash", 2],
+    ["damage the data", 0],
+  ]);
+  setMembers(simulation, names);
+
+  expect(await simulation.up()).toMatchObject({
+    message: expect.stringContaining("the members have no quorum") as string,
+    remedy: expect.stringMatching(/^c is blocked.*\n {2}run `unblock c`\n[^]*restore/) as string,
+  });
+
+  await simulation.repair();
+  expect(listedIn(simulation)).toBe(names);
+});

@@ -8,6 +8,10 @@ const command = `SIMULATION_SEED=${seed} SIMULATION_FACTOR=${factor} npm test --
 console.error(`to repeat this simulation: ${command}`);
 
 // These files read the variables when they are loaded.
-describe.each(["up", "restore", "dead-machine"])(`seed ${seed}`, { timeout: 900_000 }, async (name) => {
-  await import(`./${name}.test.ts`);
-});
+describe.each(["up", "restore", "dead-machine", "blocked"])(
+  `seed ${seed}`,
+  { timeout: 900_000 },
+  async (name) => {
+    await import(`./${name}.test.ts`);
+  },
+);

@@ -222,9 +222,16 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
     pattern: /is missing or not reachable|no quorum, so|(start|create).*is needed again/,
     isTrue: (project) => lacksMajority(project, () => true),
   },
+  "blocker without a quorum": {
+    pattern: /no quorum, so/,
+    isTrue: (project) =>
+      [...project.network.hosts.values()].some(({ name, blocker }) => blocker && isListed(project, name)) &&
+      lacksMajority(project, ({ blocker, disk }) => blocker === undefined && disk?.isDamaged !== true),
+    follow: unblock,
+  },
   // The advice is to check that the disk is mounted, or etcd's own error is printed.
   "blocker of a member that leaves": {
-    pattern: /is missing or not reachable|no quorum, so/,
+    pattern: /is missing or not reachable/,
     isTrue: (project) =>
       !hostsWithBlocker(project).some(({ name }) => isListed(project, name)) &&
       [...project.network.hosts.values()].some(({ blocker }) => blocker !== undefined) &&

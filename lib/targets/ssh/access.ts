@@ -125,7 +125,8 @@ function missingDisk(mountPoint: string, dataFolder: string): Diagnostic {
   return {
     message: `its data was on a disk at ${mountPoint}, which is not mounted`,
     remedy: [
-      `mount that disk or a new one at ${mountPoint}, also at boot, and run the same command again`,
+      `mount that disk at ${mountPoint}, also at boot, and run the same command again`,
+      "only if that disk is lost, mount a new one in its place",
       `if you have moved the data, or want to use the root disk, read ${page}, and first run this on that machine:`,
       `  \`sudo sh -c 'if ls ${logs} 2>/dev/null; then ${refuse}; fi; rm ${MACHINE.mountFile}'\``,
     ].join("\n"),

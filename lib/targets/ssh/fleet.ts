@@ -108,11 +108,15 @@ export class Fleet {
 
   /** The members whose machines need a repair that only the user can do. */
   get blocked(): BlockedMember[] {
-    return this.hosts.flatMap((host) => {
-      const { blocker, forcesNewCluster } = this.installedOn(host);
-      if (blocker === undefined || !(forcesNewCluster || this.wanted.includes(host))) return [];
-      return { name: host.label, message: `${host.label}: ${blocker.message}`, remedy: blocker.remedy };
-    });
+    return this.hosts
+      .filter((host) => this.wanted.includes(host) || this.installedOn(host).forcesNewCluster)
+      .flatMap((host) => this.blockerOn(host) ?? []);
+  }
+
+  /** Returns the repair that only the user can do on a machine, even on one that leaves; undefined if there is none. */
+  blockerOn(host: Host): BlockedMember | undefined {
+    const { blocker } = this.installedOn(host);
+    return blocker && { ...blocker, name: host.label, message: `${host.label}: ${blocker.message}` };
   }
 
   isRecordedMember({ machine }: Host): boolean {

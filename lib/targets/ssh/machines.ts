@@ -1,5 +1,5 @@
 import { downloadTarball } from "../../binaries/fetch-tarball";
-import { findByName, membershipOf, type ClusterState } from "../../changes/cluster-state";
+import { membershipOf, type ClusterState } from "../../changes/cluster-state";
 import type { Step } from "../../changes/compare";
 import { etcdApi, type Credentials, type EtcdApi } from "../../changes/etcd-api";
 import { adviceForOldEntries, errorsIn, exitCauseIn } from "../../changes/log-errors";
@@ -140,7 +140,7 @@ export class SshMachines implements Machines {
     const actual = fleet.hosts.map((host) => ({
       ...fleet.installedOn(host),
       name: host.label,
-      blocker: findByName(fleet.blocked, host.label),
+      blocker: fleet.blockerOn(host),
       peerUrl: known.find(({ peerUrls }) => this.hostAt(peerUrls[0]) === host)?.peerUrls[0],
     }));
     const membership = membershipOf(actual, answer && { ...answer, listed: known }, recorded);

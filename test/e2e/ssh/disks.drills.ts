@@ -149,6 +149,25 @@ describe("disks", OPTIONS, () => {
     expect(await colour(), "lost write").toBe("red");
   });
 
+  test("up: without a quorum, first says to mount the old disk, even if its member leaves", async () => {
+    await unmountDisk(lab, "etcd03");
+    await lab.on("etcd02", "kill -STOP $(systemctl show --value -p MainPID etcd)");
+    for (const members of [["etcd01"], ["etcd01", "etcd03"]]) {
+      await lab.define({ members });
+      const output = await fails(lab, "up", "--yes", "--timeout", "5s");
+      expect(output).toMatch(
+        /no quorum.*\n +etcd03: its data was on a disk.*\n +mount that disk at [^]*restore/,
+      );
+      expect(output).not.toMatch(/new one|root disk|\bmv /);
+    }
+
+    await mountDisk(lab, "etcd03");
+    expect(await up(lab)).toContain("etcd02: removed from the member list");
+    await lab.define({ members: THREE });
+    await up(lab);
+    expect(await colour(), "lost write").toBe("red");
+  });
+
   test("up: accepts a new disk in place of the missing one", async () => {
     await unmountDisk(lab, "etcd01");
     await lab.on("etcd01", `rm -r ${DISK}; mkdir ${DISK}`);
