@@ -190,15 +190,15 @@ etcd:
     # Default: 4294967295
     maxConcurrentStreams: 4294967295
 
-    # Minimum time that a client must wait between gRPC keepalive pings.
+    # Minimum time that a client must wait between gRPC keepalive pings. Ignored with TLS.
     # Default: 5s
     grpcKeepaliveMinTime: 5s
 
-    # Interval of etcd's keepalive pings to clients; 0 disables them.
+    # Interval of etcd's keepalive pings to clients; 0 disables them. Ignored with TLS.
     # Default: 2h
     grpcKeepaliveInterval: 2h
 
-    # Time without a response to a ping after which etcd closes the connection.
+    # Time without a response to a ping after which etcd closes the connection. Ignored with TLS.
     # Default: 20s
     grpcKeepaliveTimeout: 20s
 

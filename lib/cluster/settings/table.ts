@@ -184,11 +184,11 @@ export const SETTINGS = {
     variable("ETCD_MAX_CONCURRENT_STREAMS", "3.5.5"),
     integer({ min: 1, max: 2 ** 32 - 1 }),
   ),
-  /** Minimum time that a client must wait between gRPC keepalive pings. @default "5s" */
+  /** Minimum time that a client must wait between gRPC keepalive pings. Ignored with TLS. @default "5s" */
   grpcKeepaliveMinTime: durationSetting("ETCD_GRPC_KEEPALIVE_MIN_TIME"),
-  /** Interval of etcd's keepalive pings to clients; 0 disables them. @default "2h" */
+  /** Interval of etcd's keepalive pings to clients; 0 disables them. Ignored with TLS. @default "2h" */
   grpcKeepaliveInterval: durationSetting("ETCD_GRPC_KEEPALIVE_INTERVAL"),
-  /** Time without a response to a ping after which etcd closes the connection. @default "20s" */
+  /** Time without a response to a ping after which etcd closes the connection. Ignored with TLS. @default "20s" */
   grpcKeepaliveTimeout: durationSetting("ETCD_GRPC_KEEPALIVE_TIMEOUT"),
   /**
    * Interval of progress notifications on idle watches, at least 100ms.
