@@ -12,12 +12,14 @@ import {
   RESTORE,
   sudoCommands,
   TIMEOUT,
+  underLoad,
   unitProperty,
   up,
   UP,
   voters,
 } from "../../support/lab/ssh/expectations";
 import { CLI, CLUSTER_NAME, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import type { WriteLoad } from "../../support/load/write-load";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { expectSuccess } from "../../support/succeeds";
 import { STEP_MS, WAIT } from "../../support/timeouts";
@@ -25,9 +27,12 @@ import { STEP_MS, WAIT } from "../../support/timeouts";
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const ROLL = ["roll", "--all", "--yes", "--timeout", TIMEOUT];
 
-const SECTION = /^## A missing disk$(.*?)^## /ms.exec(readFileSync("docs/recovery.md", "utf8"))![1]!;
-const [KEEP_MOVED = "", MOVE_ASIDE = "", FETCH = "", COMPARE = "", RESTORE_OLD = ""] =
-  SECTION.match(/(?<=^```sh\n).*?(?=^```$)/gms) ?? [];
+const section = (page: string, heading: string): string =>
+  new RegExp(`^## ${heading}$(.*?)^## `, "ms").exec(readFileSync(page, "utf8"))![1]!;
+const codeBlocks = (text: string): string[] => text.match(/(?<=^```\w+\n).*?(?=^```$)/gms) ?? [];
+
+const [KEEP_MOVED = "", MOVE_ASIDE = "", FETCH = "", FETCH_REMAINING = "", COMPARE = "", RESTORE_OLD = ""] =
+  codeBlocks(section("docs/recovery.md", "A missing disk"));
 
 let lab: SshLab;
 
@@ -39,12 +44,33 @@ const colour = async (): Promise<string> =>
 const moveAside = (machine: string): Promise<string> => lab.on(machine, 'bash -c "$1"', MOVE_ASIDE);
 
 /** Runs commands of the page as the operator, and answers the question of `restore`. @returns the output */
-async function asOperator(commands: string): Promise<string> {
-  const program = `cdktf-etcd() { echo ${CLUSTER_NAME} | script -qec "${CLI.join(" ")} $*" /dev/null; }`;
+async function asOperator(commands: string, answer = CLUSTER_NAME): Promise<string> {
+  const cli = CLI.join(" ");
+  const inTerminal = `echo ${answer} | script -qec "${cli} $*" /dev/null`;
+  const program = `cdktf-etcd() { if [ "$1" = restore ]; then ${inTerminal}; else ${cli} "$@"; fi; }`;
   const { result } = lab.start(["bash", "-ec", `${program}\n${commands}`]);
   await expectSuccess(result);
   return (await result).output;
 }
+
+/** Runs a command of the page that fetches a database, with the address and the name of this machine. */
+const fetchFrom = (machine: string, command: string): Promise<string> =>
+  asOperator(command.replaceAll(/(?<=@)\S+/g, lab.address(machine)).replace(/etcd0\d/, machine));
+
+/** Fetches the database of the old data folder that `up` has named for this machine. */
+function fetchOldFolder(machine: string, output: string): Promise<string> {
+  const [, folder = ""] = new RegExp(`^ +${machine}: (/\\S+)$`, "m").exec(output) ?? [];
+  return fetchFrom(machine, FETCH.replace(/\/var\S+Z/, folder));
+}
+
+/** Copies a member's data while it is stopped, and waits for writes that the copy lacks. */
+async function copyData(machine: string, load: WriteLoad): Promise<void> {
+  await lab.on(machine, "systemctl stop etcd; cp -aT /var/lib/etcd/data /srv/copy; systemctl start etcd");
+  await load.acknowledgedAfter(Date.now(), 20);
+}
+
+const returnToCopy = (machine: string): Promise<string> =>
+  lab.on(machine, "rm -r /var/lib/etcd/data; mv /srv/copy /var/lib/etcd/data");
 
 /** Restarts a member with the data that the last restore has moved away, as a VM snapshot would. */
 async function returnToOldData(machine: string): Promise<void> {
@@ -228,14 +254,69 @@ describe("disks", OPTIONS, () => {
     const output = await refuses(lab, UP);
     expect(output).toMatch(/may be newer or older than a backup.*#a-missing-disk/);
     expect(output).not.toMatch(/delete-data|old-data-2020/);
-    for (const name of THREE) {
-      const [, folder = ""] = new RegExp(`^ +${name}: (/\\S+)$`, "m").exec(output) ?? [];
-      const fetch = FETCH.replace(/\/var\S+Z/, folder).replace("etcd01", name);
-      await asOperator(fetch.replace(/(?<=@)\S+/, lab.address(name)));
-    }
+    for (const name of THREE) await fetchOldFolder(name, output);
 
     expect(await asOperator(COMPARE)).toMatch(/checked .*old-etcd0\d.db: revision \d+/);
     await asOperator(RESTORE_OLD);
     expect(await colour(), "lost write").toBe("pink");
+  });
+
+  test("restore: as documented, prefers a stopped member's data to older folders", async () => {
+    const lost = ["etcd01", "etcd02"];
+    const load = await underLoad(lab, async (load) => {
+      for (const name of lost) await copyData(name, load);
+      return load;
+    });
+    await onAll("systemctl stop etcd");
+    await Promise.all(lost.map(returnToCopy));
+    await Promise.all(lost.map(moveAside));
+
+    const output = await fails(lab, ...UP);
+    expect(output).toContain("etcd03 may still have data");
+    for (const name of lost) await fetchOldFolder(name, output);
+    await fetchFrom("etcd03", FETCH_REMAINING);
+    const compared = await asOperator(COMPARE);
+    await asOperator(RESTORE_OLD);
+    expect((await load.check()).problems, "lost write").toEqual([]);
+    expect(compared).toMatch(/checked .*old-etcd03.db: revision \d+/);
+  });
+
+  test("restore: as documented, keeps the writes of both sides after --force-new-cluster", async () => {
+    // etcd01 returns to the oldest data, and etcd02 misses the last writes.
+    const load = await underLoad(
+      lab,
+      async (load) => {
+        await copyData("etcd01", load);
+        await lab.on("etcd02", "systemctl stop etcd");
+        return load;
+      },
+      ["etcd01", "etcd03"],
+    );
+    await onAll("systemctl stop etcd");
+    await returnToCopy("etcd01");
+    await lab.on(
+      "etcd01",
+      `echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd/etcd.env; systemctl start etcd
+       sed -i /ETCD_FORCE_NEW_CLUSTER/d /etc/etcd/etcd.env`,
+    );
+    await etcdctl(lab, "put", "/config/colour", "white");
+
+    const steps = section("docs/recovery.md", "Data of an unknown member");
+    const [source, file = "", restore = "", label, option = ""] = steps
+      .slice(steps.indexOf("\n1. "))
+      .split("`")
+      .filter((_, index) => index % 2 === 1);
+    for (const name of ["etcd02", "etcd03"]) {
+      const copy = `sudo cat /var/lib/etcd/data/${source} >${file.replace("MEMBER", name)}`;
+      await asOperator(`ssh admin@${lab.address(name)} ${copy}`);
+    }
+    const output = await asOperator(restore);
+    expect((await load.check()).problems, "lost write").toEqual([]);
+
+    const [, backup = ""] = new RegExp(`${label} (\\S+)`).exec(output) ?? [];
+    const [definition = "", ...commands] = codeBlocks(section("docs/backups.md", "Get back only some keys"));
+    await lab.write("old.yaml", definition);
+    await asOperator(commands.join("").replace(option, backup), "old-data");
+    expect(await etcdctl(lab, "get", "/config/colour"), "lost write").toContain("white");
   });
 });
