@@ -137,9 +137,11 @@ export async function setDamagedDataAside(
   // If it was the leader, the others may still be electing a new one.
   const canElect = actual.filter(({ isRunning }) => isRunning).length >= needed;
   if (!canElect || !(await untilObserved(machines, context, ({ hasQuorum }) => hasQuorum))) {
-    // A blocked member may have the vote that is missing.
+    // A blocked member may have the vote that is missing, even if it leaves.
     requireUnblocked(context.state);
-    throw error;
+    if (repairsOfListed(context.state).length === 0) throw error;
+    onLine(error.message);
+    throw noQuorum(context.state);
   }
 
   if (hasUnknownLog(name, await machines.observe())) return;

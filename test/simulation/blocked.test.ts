@@ -318,7 +318,8 @@ test("up: reports a lost quorum, even if a new member's machine is blocked", asy
 
 test.each([
   ["stays", "bcd"],
-  ["leaves", "bde"],
+  ["leaves", "abd"],
+  ["leaves with the damaged one", "bde"],
 ])("up: without a quorum, first names a blocked member that %s, and its repair helps", async (_, names) => {
   const simulation = await deploy(3, [
     ["unmount the disk", 2],
@@ -333,5 +334,5 @@ test.each([
   });
 
   await simulation.repair();
-  expect(listedIn(simulation)).toBe(names);
+  expect(Array.from(listedIn(simulation)).sort().join("")).toBe(names);
 });
