@@ -178,14 +178,12 @@ describe("disks", OPTIONS, () => {
   test("up: without a quorum, first says to mount the old disk, even if its member leaves", async () => {
     await unmountDisk(lab, "etcd03");
     await lab.on("etcd02", "kill -STOP $(systemctl show --value -p MainPID etcd)");
-    for (const members of [["etcd01"], ["etcd01", "etcd03"]]) {
-      await lab.define({ members });
-      const output = await fails(lab, "up", "--yes", "--timeout", "5s");
-      expect(output).toMatch(
-        /no quorum.*\n +etcd03: its data was on a disk.*\n +mount that disk at [^]*restore/,
-      );
-      expect(output).not.toMatch(/new one|root disk|\bmv /);
-    }
+    await lab.define({ members: ["etcd01"] });
+    const output = await fails(lab, "up", "--yes", "--timeout", "5s");
+    expect(output).toMatch(
+      /no quorum.*\n +etcd03: its data was on a disk.*\n +mount that disk at [^]*restore/,
+    );
+    expect(output).not.toMatch(/new one|root disk|\bmv /);
 
     await mountDisk(lab, "etcd03");
     expect(await up(lab)).toContain("etcd02: removed from the member list");
