@@ -152,7 +152,13 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
     const output = await run(`install -d -o etcd -g etcd -m 750 /etc/etcd
       setfacl --modify user:1234:rx /etc/etcd; chmod 700 /etc/etcd
       set +e; (set -e; protect_config) 2>&1; stat -c ' %U %a' /etc/etcd`);
-    expect(output).toMatch(/its ACL keeps out the group of etcd[^]* etcd 700$/);
+    expect(output).toMatch(/its ACL .* would keep etcd out[^]* etcd 700$/);
+  });
+
+  test("protect_config: follows a link to a folder whose parent only etcd can enter", async () => {
+    const output = await run(`install -d -o etcd -m 700 /var/lib/own; install -d -o etcd /var/lib/own/conf
+      ln -s /var/lib/own/conf /etc/etcd; protect_config; stat -Lc '%U:%G %a' /etc/etcd`);
+    expect(output).toBe("root:root 755");
   });
 
   // The preflight would take a member in a crash loop for another program, and refuse to repair it.

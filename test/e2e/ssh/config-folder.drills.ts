@@ -105,6 +105,28 @@ describe("/etc/etcd", OPTIONS, () => {
     for (const folder of await folders()) expect(folder).toMatch(/^root:/);
   });
 
+  test("up: does not count on the user's primary group, which systemd replaces", async () => {
+    await lab.on("etcd03", "systemctl stop etcd");
+    await setFolders(["root:root 755", "root:root 755", "etcd:nogroup 750"]);
+    expect(await up(lab)).toContain("etcd03: started");
+    expect((await folders())[2]).toBe("root:etcd 750");
+  });
+
+  test("up: stops if no group fits both the running etcd and the next one", async () => {
+    const dropIn = "/etc/systemd/system/etcd.service.d/group.conf";
+    const write = `echo "$1" | install -Dm 644 /dev/stdin ${dropIn}; systemctl daemon-reload`;
+    await onAll(write, "[Service]\nGroup=users");
+    await setFolders(["etcd:etcd 700", "etcd:etcd 700", "etcd:etcd 700"]);
+
+    expect(await fails(lab, ...UP)).toContain("a new group of etcd.service would keep etcd out");
+    await onAll(ETCD_ENTERS);
+
+    await onAll(`rm ${dropIn}; systemctl daemon-reload`);
+    await up(lab);
+    await onAll(ETCD_ENTERS);
+    expect(await folders()).toEqual(THREE.map(() => "root:etcd 750"));
+  });
+
   test("up: names a folder that etcd cannot enter, and its advice opens it", async () => {
     for (const states of [
       ["root:etcd 701", "root:etcd 700", "root:root 750"],
