@@ -59,7 +59,9 @@ export function init(name: string, target: Target): NewProject {
   checkName(name);
   const { needsCdktf, isOnThisMachine } = TRAITS[target];
   const installed = tryOrUndefined(() => findModules("."));
-  const modules = installed ?? (needsCdktf ? "node_modules" : undefined);
+  // A checkout has its command in PATH. The copy that npx downloads is in PATH only while it runs.
+  const modules = installed ?? (needsCdktf || !isCheckout() ? "node_modules" : undefined);
+  const mustInstall = installed === undefined && modules !== undefined;
   const packageFolder = modules && `${modules}/cdktf-etcd`;
 
   // A local cluster takes any supported etcd that is installed.
@@ -69,7 +71,7 @@ export function init(name: string, target: Target): NewProject {
   refuseDifferent(DEFAULT_DEFINITION_FILE, (text) => text === definition);
   const files = new Map([[DEFAULT_DEFINITION_FILE, definition]]).set(".gitignore", `${IGNORED.join("\n")}\n`);
 
-  const setup = needsCdktf ? installCommands(installed) : [];
+  const setup = needsCdktf || mustInstall ? installCommands(installed, needsCdktf) : [];
   if (needsCdktf) {
     const app = `node ${packageFolder}/dist/bin/app.js`;
     // `cdktf deploy` would deploy the other app.
@@ -79,9 +81,9 @@ export function init(name: string, target: Target): NewProject {
     for (const file of [`${SHIM}/package.json`, `${SHIM}/index.js`]) {
       files.set(file, readFileSync(join(packageRoot(), "templates", file), "utf8"));
     }
-    // Without this file, npm would change the project of a parent folder.
-    if (installed === undefined) files.set("package.json", '{ "private": true }\n');
   }
+  // Without this file, npm would change the project of a parent folder.
+  if (mustInstall) files.set("package.json", '{ "private": true }\n');
   // The variable would make the next commands act on a different cluster.
   if (definitionFile({}) !== DEFAULT_DEFINITION_FILE) setup.unshift("unset CDKTF_ETCD_CLUSTER");
 
@@ -130,25 +132,33 @@ function findModules(folder: string): string | undefined {
   return resolve(parent) === resolve(folder) ? undefined : findModules(parent);
 }
 
+/** Whether this code runs from a checkout. The npm package has no sources, and so no folder `bin`. */
+const isCheckout = (): boolean => existsSync(join(packageRoot(), "bin"));
+
 /**
- * Returns the npm commands that install CDKTF and, if it is missing, cdktf-etcd.
+ * Returns the npm commands that install cdktf-etcd if it is missing, and CDKTF if the target needs it.
  *
  * @param installed the node_modules folder that already contains cdktf-etcd, if any
  */
-function installCommands(installed: string | undefined): string[] {
+function installCommands(installed: string | undefined, needsCdktf: boolean): string[] {
   const { version, peerDependencies } = packageManifest();
   const peers = Object.entries(peerDependencies).map(([name, range]) => `'${name}@${range}'`);
+  const isFromRegistry = installed === undefined && !isCheckout();
   // Both packages must be in the same node_modules.
   const root = dirname(installed ?? "node_modules");
-  const npm = root === "." ? "npm" : `npm --prefix ${root}`;
+  // Without --prefix, npm would install into a parent folder whose `workspaces` include this one.
+  const npm = root === "." && !isFromRegistry ? "npm" : `npm --prefix ${root}`;
   const override = [
     `dependencies.${NODE_PTY}=file:${relative(root, SHIM)}`,
     `overrides.${NODE_PTY}=$${NODE_PTY}`,
   ].map((setting) => `${npm} pkg set ${singleQuoted(setting)}`);
-  if (installed !== undefined) return [...override, `${npm} install ${peers.join(" ")}`];
+  const install = (...packages: string[]): string[] =>
+    needsCdktf
+      ? [...override, `${npm} install ${[...packages, ...peers].join(" ")}`]
+      : [`${npm} install ${packages.join(" ")}`];
 
-  // Only a checkout has the sources, which the script `prepack` builds.
-  const scripts = existsSync(join(packageRoot(), "bin")) ? "" : " --ignore-scripts";
-  const pack = `npm pack --loglevel=warn${scripts} ${quoteForShell(packageRoot())}`;
-  return [pack, ...override, `npm install ./cdktf-etcd-${version}.tgz ${peers.join(" ")}`];
+  if (installed !== undefined) return install();
+  if (isFromRegistry) return install(`cdktf-etcd@${version}`);
+  const pack = `npm pack --loglevel=warn ${quoteForShell(packageRoot())}`;
+  return [pack, ...install(`./cdktf-etcd-${version}.tgz`)];
 }
