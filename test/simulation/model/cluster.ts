@@ -1,5 +1,6 @@
 /** A model of etcd: members, votes, elections, versions and data. It checks the invariants whenever time passes. */
 import type { ListedMember, MemberStatus } from "../../../lib/client/member-status";
+import { newestPinned } from "../../../lib/cluster/etcd-release";
 import { advance } from "./clock";
 
 /** Long enough for several polls without a leader. */
@@ -7,7 +8,8 @@ const ELECTION_MS = 450;
 /** A member responds to its peers before it has found the leader and published its name. */
 const CONNECT_MS = 35;
 
-export const RELEASES = ["3.5.33", "3.6.17", "3.7.3"] as const;
+/** The releases that the advice of `up` names. */
+export const RELEASES = [newestPinned("3.5")!, newestPinned("3.6")!, newestPinned("3.7")!] as const;
 export const minorOf = (release: string): number => Number(release.split(".")[1]);
 /** Names are single letters. */
 export const peerUrlOf = (name: string): string => `https://127.0.0.1:2${name.charCodeAt(0)}`;
