@@ -56,12 +56,10 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - id: registry
-        run: echo "url=$(npm config get registry)" >>"$GITHUB_OUTPUT"
       - uses: actions/setup-node@v5
         with:
+          # Trusted publishing needs npm 11.5.1 or newer: https://docs.npmjs.com/trusted-publishers
           node-version: 24
-          registry-url: ${{ steps.registry.outputs.url }}
       - uses: actions/download-artifact@v4
         with:
           name: package
@@ -69,7 +67,5 @@ jobs:
         run: echo "$SHA256" | sha256sum --check
         env:
           SHA256: ${{ needs.pack.outputs.sha256 }}
+      # The trusted publisher must allow `npm publish`, not only staging.
       - run: npm publish ./package.tgz --provenance --access public --ignore-scripts
-        env:
-          # Only the first release needs the token, because npm has trusted publishers only for existing packages.
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
