@@ -80,8 +80,12 @@ describe("a new member", { timeout: SLOW_MS }, () => {
     expect(await project.succeeds("up")).not.toMatch(/moved|may be newer/);
     const [, id = ""] =
       /^(\w+), started, etcd-1,/m.exec(await project.succeeds("etcdctl", "member", "list")) ?? [];
-    // etcd refuses this until the members have been connected for five seconds.
-    await vi.waitFor(() => project.succeeds("etcdctl", "member", "remove", id), WAIT);
+    // etcd refuses this until the members have been connected for five seconds. The removed one may exit too early to
+    // respond.
+    const remove = ["member", "remove", id, `--endpoints=${project.running()["etcd-0"]!.clientUrl}`];
+    await expect
+      .poll(async () => (await project.etcdctl(remove)).output, WAIT)
+      .toMatch(/removed from|member not found/);
 
     const output = await project.succeeds("up");
 
