@@ -62,7 +62,13 @@ test("up: keeps the data and the quorum, and repairs every sequence of edits, fa
     "undone upgrade after an interrupted removal",
   ];
   // blocked.test.ts has these.
-  const blocked = ["old log", "blocker", "blocker of a member that leaves", "start with a different release"];
+  const blocked = [
+    "old log",
+    "blocker",
+    "blocker without a quorum",
+    "blocker of a member that leaves",
+    "start with a different release",
+  ];
   const refusals = Object.keys(REFUSALS).filter((one) => !rare.includes(one) && !blocked.includes(one));
   const expected = [
     ...steps,
