@@ -6,10 +6,9 @@ name: shop
 target: aws
 members: 3
 
-# Without authentication, every certificate has full access. Before you enable it, run `cdktf-etcd grant` for each
-# existing application, or it is locked out. After `npx cdktf deploy`, run `cdktf-etcd roll`, which enables it.
-# See docs/applications.md#enable-authentication
-# auth: true
+# Each application can use only the keys that `cdktf-etcd grant` gives it.
+# See docs/applications.md#give-an-application-access
+auth: true
 
 etcd:
   release: 3.7.3 # updates of cdktf-etcd keep this release; edit it to upgrade etcd

@@ -651,9 +651,11 @@ aws:
   # rolePolicyArns:
 
 # `true` enables etcd authentication, and creates the users `root`, `operator` and any that members need. This
-# requires certificates from `cdktf-etcd pki`. `false` disables authentication. After a plain `cdktf deploy`,
-# run `cdktf-etcd roll`.
-# Default: authentication stays as it is; a new cluster has none
+# requires certificates from `cdktf-etcd pki`. `false` disables authentication, and `keep` leaves it as it is.
+# If you change this for a cluster in use, run `cdktf-etcd roll` after `cdktf deploy`.
+# Default: enabled while the cluster is unused, and required by `verify`; with your own certificates
+#or
+# `tls: false`, `keep`
 # auth:
 
 # Ends `cdktf deploy` and `up` with a health check, which fails if the cluster is unhealthy or unreachable. The

@@ -309,11 +309,12 @@ export const definitionSchema = keys({
     .optional(),
   /**
    * `true` enables etcd authentication, and creates the users `root`, `operator` and any that members need. This
-   * requires certificates from `cdktf-etcd pki`. `false` disables authentication. After a plain `cdktf deploy`, run
-   * `cdktf-etcd roll`.
-   * @default - authentication stays as it is; a new cluster has none
+   * requires certificates from `cdktf-etcd pki`. `false` disables authentication, and `keep` leaves it as it is. If you
+   * change this for a cluster in use, run `cdktf-etcd roll` after `cdktf deploy`.
+   * @default - enabled while the cluster is unused, and required by `verify`; with your own certificates or
+   * `tls: false`, `keep`
    */
-  auth: boolean().optional(),
+  auth: z.union([z.boolean(), z.literal("keep")], { error: "must be true, false or keep" }).optional(),
   /**
    * Ends `cdktf deploy` and `up` with a health check, which fails if the cluster is unhealthy or unreachable. The check
    * needs the `operator` client key and network access to the members. Even with `false`, commands that start or change

@@ -35,7 +35,8 @@ export type KnownMembers = (clusterName: string) => readonly MemberIndex[];
 /** Builds a `Cluster` from a validated definition, by filling in member names, addresses and defaults. */
 export function resolve(definition: ParsedDefinition, localMembers: KnownMembers = () => []): Cluster {
   const tls = resolveTls(definition);
-  const { target, etcd, learners, auth, postDeployCheck } = definition;
+  const { target, etcd, learners, postDeployCheck } = definition;
+  const auth = resolveAuth(definition, tls);
   const common = { name: definition.name, learners, tls, auth, postDeployCheck };
   const scheme = tls === undefined ? "http" : "https";
 
@@ -191,6 +192,12 @@ function resolveState(clusterName: string, region: string, state: NonNullable<Pa
  * Returns the cluster's TLS configuration; undefined for plain HTTP. Its paths point to the user's own certificates, or
  * by default to the ones that `cdktf-etcd pki` creates.
  */
+function resolveAuth({ auth }: ParsedDefinition, tls: Tls | undefined): Cluster["auth"] {
+  if (auth === "keep") return undefined;
+  // Without the certificates of `pki`, the names of the administrators are unknown.
+  return auth ?? (tls?.pkiFolder === undefined ? undefined : "default");
+}
+
 function resolveTls({ name, target, tls }: ParsedDefinition): Tls | undefined {
   if (tls === false) return undefined;
   const { extraNames, lifetime, client, peer, operator } = tls ?? {};

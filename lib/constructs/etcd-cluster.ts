@@ -1,6 +1,6 @@
 import { Annotations, TerraformDataSource, TerraformStack, type TerraformProvider } from "cdktf";
 import { Construct } from "constructs";
-import type { AwsCluster } from "../cluster/cluster";
+import { wantsAuth, type AwsCluster } from "../cluster/cluster";
 import { withCloudInit } from "../cluster/define";
 import type { CloudInitDefinition } from "../cluster/definition-cloud-init";
 import { evenCountWarning, zoneWarning } from "../cluster/members";
@@ -17,7 +17,7 @@ import {
   type EtcdClusterProps,
   type ValidatedClusterProps,
 } from "./cluster-props";
-import { addOutputs, stackOption } from "./etcd-stack";
+import { addOutputs, rollCommand, stackOption } from "./etcd-stack";
 import { runAspectsInForeignStack } from "./foreign-stack";
 import { addCertificateCheck } from "./plan-checks/certificate-check";
 import { addDefaultTagsCheck } from "./plan-checks/default-tags";
@@ -188,6 +188,7 @@ export class EtcdCluster extends Construct {
   /**
    * Uploads the certificate and key of an application to the cluster's bucket, and allows the application's role
    * to read them. `cdktf-etcd pki init --stack FOLDER` creates them. This does not open a port: see {@link allowFrom}.
+   * After the deploy, give the application its keys with `cdktf-etcd grant`.
    *
    * @param name common name of the certificate, which is the application's user in etcd
    * @param role an `IamRole` or `DataAwsIamRole` in the cluster's AWS account, or its name
@@ -230,6 +231,12 @@ export class EtcdCluster extends Construct {
     for (const warningFor of [plainHttpWarning, evenCountWarning, zoneWarning, dataVolumeWarning]) {
       const warning = warningFor(cluster);
       if (warning !== undefined) Annotations.of(this).addWarning(warning);
+    }
+
+    if (!cluster.postDeployCheck && wantsAuth(cluster)) {
+      Annotations.of(this).addWarning(
+        `with postDeployCheck: false, the first deploy does not enable authentication: run \`${rollCommand(this)}\` after it`,
+      );
     }
   }
 

@@ -1,5 +1,6 @@
 import { anyToTerraform, hashMapper, TerraformResource, type TerraformMetaArguments } from "cdktf";
 import type { Construct } from "constructs";
+import type { Cluster } from "../cluster/cluster";
 import { UsageError } from "../common/errors";
 
 interface TerraformDataProps extends Pick<
@@ -42,7 +43,7 @@ export class TerraformData extends TerraformResource {
 }
 
 /** Returns a `triggers_replace` entry that reruns a provisioner when the user turns etcd authentication on or off. */
-export const authTrigger = ({ auth }: { readonly auth?: boolean | undefined }): Record<string, string> =>
-  // An edit of `auth` changes no other resource. Locally, the provisioner applies the setting; on AWS, it reminds the
-  // user to run `cdktf-etcd roll`.
+export const authTrigger = ({ auth }: Pick<Cluster, "auth">): Record<string, string> =>
+  // An edit of `auth` changes no other resource. The provisioner enables authentication in an unused cluster, and
+  // otherwise says what the user has to run.
   auth === undefined ? {} : { auth: String(auth) };

@@ -17,7 +17,13 @@ import { openOptions, timeoutOf, type ClusterOptions } from "./options";
 import type { ChangeContext, ChangeOptions } from "./phases/phase";
 import { change, type ChangeResult } from "./sequence";
 import { trackChanges } from "./track-changes";
-import { DEFAULT_WAIT_MS, verifyCluster, type Verification, type VerifyProgress } from "./verify";
+import {
+  DEFAULT_WAIT_MS,
+  verifyCluster,
+  type Verification,
+  type VerifyClusterOptions,
+  type VerifyProgress,
+} from "./verify";
 
 export interface UpOptions extends ClusterOptions {
   /**
@@ -71,7 +77,7 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
  */
 export async function roll({ members = [], ...options }: RollOptions, io: UpIo): Promise<UpResult> {
   const cluster = await loadCluster(options);
-  const finishesDeploy = TRAITS[cluster.target].rollFinishesDeploy || cluster.auth !== undefined;
+  const finishesDeploy = TRAITS[cluster.target].rollFinishesDeploy || typeof cluster.auth === "boolean";
   if (selectMembers(cluster, members).length === 0 && !finishesDeploy) {
     throw new UsageError("name the members to restart, or use --all");
   }
@@ -98,7 +104,7 @@ async function deploy(
   }
 
   io.onLine(uncheckedWarning(cluster));
-  if (cluster.auth === undefined || result.isAuthPending !== true) return result;
+  if (typeof cluster.auth !== "boolean" || result.isAuthPending !== true) return result;
   throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {
     remedy: authReminder(cluster.auth, commandFor("roll")),
   });
@@ -140,7 +146,7 @@ export async function withCluster<T>(
  */
 export async function verifyChanges(
   result: ChangeResult,
-  options: UpOptions,
+  options: UpOptions & Pick<VerifyClusterOptions, "toleratesOpenAccess">,
   io: UpIo,
 ): Promise<Verification | undefined> {
   const { outputs: deployed, resources } = result;
@@ -153,7 +159,8 @@ export async function verifyChanges(
   const limit = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : DEFAULT_WAIT_MS);
   const waitMs = timeLimitMs(limit, result.databaseBytes ?? 0);
 
-  const { cluster, stack, user } = options;
+  const { cluster, stack, user, toleratesOpenAccess } = options;
   const connection = { cluster, stack, user, deployed, afterDeploy: true };
-  return verifyCluster({ ...connection, postDeploy: isRunByTerraform(), waitMs }, io);
+  const auth = { enablesAuth: result.isAuthPending, toleratesOpenAccess };
+  return verifyCluster({ ...connection, ...auth, postDeploy: isRunByTerraform(), waitMs }, io);
 }

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { ClusterClient, isOutOfReach, settle } from "../client";
 import { listMembers } from "../client/member-status";
+import { wantsAuth } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { labelOf } from "../cluster/traits";
 import { commandFor } from "../common/advice";
@@ -68,6 +69,10 @@ export interface VerifyClusterOptions
    * finish with `cdktf-etcd roll`, such as promoting new members.
    */
   readonly postDeploy?: boolean | undefined;
+  /** @internal Whether to finish a deploy first, by enabling authentication if the cluster is unused. */
+  readonly enablesAuth?: boolean | undefined;
+  /** @internal Whether it is only a warning if authentication is off, and the definition does not set `auth`. */
+  readonly toleratesOpenAccess?: boolean | undefined;
 }
 
 /** Default time to wait for a healthy cluster when no EC2 instance has to boot first. */
@@ -94,9 +99,10 @@ export async function verifyCluster(
 ): Promise<Verification> {
   try {
     return await withEndpoints(options, io.signal, async (all, outputs) => {
-      const connection =
-        options.postDeploy === true ? await withoutJoiningMembers(withRollPending(all)) : all;
-      const checked = await runChecks(connection, outputs, options, io);
+      const given = withTolerances(all, options);
+      const connection = options.postDeploy === true ? await withoutJoiningMembers(given) : given;
+      const run = options.enablesAuth === true ? enableAuthAndRunChecks : runChecks;
+      const checked = await run(connection, outputs, options, io);
       const report = await withPkiCertificates(checked, outputs, options);
 
       const isUnreachable = report.verdict === "unreachable";
@@ -131,9 +137,10 @@ function earliestExpiry({ certificates = [] }: VerificationReport): Date | undef
   return new Date(Math.min(...certificates.map(({ expiresAt }) => +expiresAt)));
 }
 
-function withRollPending(connection: ClusterConnection): ClusterConnection {
+function withTolerances(connection: ClusterConnection, options: VerifyClusterOptions): ClusterConnection {
   if (connection.expectation === undefined) return connection;
-  return { ...connection, expectation: { ...connection.expectation, isRollPending: true } };
+  const { postDeploy: isRollPending, toleratesOpenAccess } = options;
+  return { ...connection, expectation: { ...connection.expectation, isRollPending, toleratesOpenAccess } };
 }
 
 async function notVerifiedError(reason: string, accessAdvice: string, options: ConnectionOptions) {
@@ -145,7 +152,7 @@ async function notVerifiedError(reason: string, accessAdvice: string, options: C
     `${accessAdvice}; then run the same command again`,
   ];
   // A machine that cannot verify the cluster cannot have applied `auth` either.
-  if (auth !== undefined) remedy.push(authReminder(auth, commandFor("roll")));
+  if (typeof auth === "boolean") remedy.push(authReminder(auth, commandFor("roll")));
   if (postDeployCheck) remedy.push("to deploy without the check, set postDeployCheck: false");
 
   return new ExternalError(`cluster ${labelOf(deployed)} is not verified: ${reason}`, {
@@ -206,6 +213,26 @@ async function consoleCommands(
   return endpoints
     .filter(({ problem }) => problem?.kind === "refused" || isOutOfReach(problem?.kind))
     .flatMap(({ member = "" }) => consoleCommand?.(outputs, member) ?? []);
+}
+
+/** Waits for a leader, enables authentication if the cluster is unused, and then runs the checks. */
+async function enableAuthAndRunChecks(
+  connection: ClusterConnection,
+  outputs: ClusterOutputs | undefined,
+  options: VerifyClusterOptions,
+  io: VerifyProgress,
+): Promise<VerificationReport> {
+  const cluster = outputs && (await definitionOf(outputs, options));
+  if (cluster === undefined || !wantsAuth(cluster)) return runChecks(connection, outputs, options, io);
+
+  // This check writes no key, so a new cluster can still be recognized afterwards.
+  const { verdict } = await runChecks(connection, outputs, { ...options, checks: ["one-leader"] }, io);
+  // The time to wait is over.
+  if (verdict !== "healthy") return runChecks(connection, outputs, { ...options, waitMs: undefined }, io);
+
+  const { enableIfUnused } = await import("./auth/unused-cluster.js");
+  await ClusterClient.with(clientOptions(connection), (client) => enableIfUnused(client, cluster, io));
+  return runChecks(connection, outputs, options, io);
 }
 
 async function runChecks(

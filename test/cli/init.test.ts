@@ -9,12 +9,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { TARGETS } from "../../lib/cluster/cluster";
 import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
-import { packageRoot } from "../../lib/common/package-root";
 import { loadCluster } from "../../lib/project/definition-file";
 import { cli, inEmptyFolder, namesHere } from "../support/in-process";
 import { skipWithout } from "../support/skip";
@@ -59,26 +57,14 @@ test("init: recommends aws.state before the deploy, and its comment is a valid d
   expect(await loadCluster({})).toMatchObject({ aws: { state: { bucket: "my-terraform-states" } } });
 });
 
-/** Checks that authentication is only a comment in cluster.yaml, and that the line is valid without its `#`. */
-async function expectAuthComment(): Promise<void> {
-  expect((await loadCluster({})).auth).toBeUndefined();
-  writeFileSync("cluster.yaml", read("cluster.yaml").replace(/^# (?=auth: true$)/m, ""));
-  expect((await loadCluster({})).auth).toBe(true);
-}
-
-test.each(TARGETS)("init: for %s, shows auth: true in a comment that is valid", async (target) => {
-  await cli("init", "--target", target);
-  expect(read("cluster.yaml")).toMatch(
-    /full access[^]*grant[^]*docs\/applications\.md#enable-authentication/,
-  );
-  expect(read("cluster.yaml").includes("cdktf-etcd roll")).toBe(target === "aws");
-  await expectAuthComment();
-});
-
-test("cluster.yaml: shows auth: true in a comment that is valid", async () => {
-  writeFileSync("cluster.yaml", read(join(packageRoot(), "cluster.yaml")));
-  await expectAuthComment();
-});
+test.each(TARGETS)(
+  "init: for %s, sets auth: true, and names the command that gives access",
+  async (target) => {
+    await cli("init", "--target", target);
+    expect(read("cluster.yaml")).toMatch(/grant[^]*docs\/applications\.md#give-an-application-access/);
+    expect((await loadCluster({})).auth).toBe(true);
+  },
+);
 
 test("init: quotes a name that YAML would not read as a string", async () => {
   await cli("init", "null");

@@ -151,9 +151,7 @@ describe("pki issue", () => {
           until("created pki/demo.local/clients/backup.crt"),
           "",
         ].join("\n"),
-      stderr: `warning: cannot check whether authentication is enabled: cluster demo on this machine is not deployed (no .cdktf-etcd/demo/outputs.json)
-  until it is, my-app and backup can read and write all keys, and create users that keep this access
-`,
+      stderr: "",
     });
     expect(await cli("pki", "issue", "--client", "operator")).toMatchObject({ code: EXIT.ok, stderr: "" });
   });

@@ -33,9 +33,9 @@ test("LocalStack: has another trigger for each plan if the cluster is in Terrafo
   process.chdir(project);
   const trigger = async (): Promise<unknown> =>
     (await synthesize(local())).resources("terraform_data")["up"]?.["triggers_replace"];
-  expect(await trigger()).toEqual({ trigger: "first deploy" });
+  expect(await trigger()).toMatchObject({ trigger: "first deploy" });
   writeFileSync("terraform.demo-local.tfstate", "{}");
-  expect(await trigger()).not.toEqual({ trigger: "first deploy" });
+  expect(await trigger()).not.toMatchObject({ trigger: "first deploy" });
 });
 
 test("buildApp: creates an output folder with several levels", async () => {

@@ -11,12 +11,12 @@ import { useProject } from "../support/use-project";
 
 useProject();
 
-function cluster(aws: EtcdClusterProps["aws"] = {}): EtcdCluster {
+function cluster(aws: EtcdClusterProps["aws"] = {}, props: Partial<EtcdClusterProps> = {}): EtcdCluster {
   const stack = new TerraformStack(new App(), "platform");
   new AwsProvider(stack, "aws", { region: REGION });
   // A range for documentation, which this machine is not in.
   const network = { cidr: "198.51.100.0/24" };
-  return new EtcdCluster(stack, "etcd", { name: "locks", members: 1, aws: { network, ...aws } });
+  return new EtcdCluster(stack, "etcd", { name: "locks", members: 1, aws: { network, ...aws }, ...props });
 }
 
 const checkIn = (blocks: Readonly<Record<string, Attributes>>): Attributes | undefined =>
@@ -66,4 +66,17 @@ test("post-deploy check: uses Session Manager in a new VPC, and warns if one of 
   const warnings = (...programs: string[]) => warningsOf(cluster(), programs);
   expect(warnings("aws")).toEqual([expect.stringMatching(/^session-manager-plugin not found in PATH/)]);
   expect(warnings("aws", "session-manager-plugin")).toEqual([]);
+});
+
+test.each([
+  [{ postDeployCheck: false }, 1],
+  [{ postDeployCheck: false, auth: true }, 1],
+  [{ postDeployCheck: false, auth: "keep" }, 0],
+  [{ postDeployCheck: false, auth: false }, 0],
+  [{ postDeployCheck: false, tls: false }, 0],
+  [{}, 0],
+] as const)("synthesis: with %j, has %i warning that roll must enable authentication", (props, count) => {
+  const advice = /authentication: run `npx cdktf-etcd roll --stack cdktf.out\/stacks\/platform`/;
+  const warnings = cluster({}, props).node.metadata.filter(({ data }) => advice.test(String(data)));
+  expect(warnings).toHaveLength(count);
 });

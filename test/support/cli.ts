@@ -52,7 +52,7 @@ export interface ProjectOptions {
   readonly local?: LocalDefinition | undefined;
   /** @default - mutual TLS with our own certificates */
   readonly tls?: ClusterDefinition["tls"];
-  readonly auth?: boolean | undefined;
+  readonly auth?: boolean | "keep" | undefined;
 }
 
 /** A temporary folder with a `cluster.yaml` for a local cluster on free ports. */

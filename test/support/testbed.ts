@@ -19,7 +19,7 @@ export interface Edit {
   readonly settings?: SettingsInput;
   /** An exact release. @default - that of the previous edit, and at first the default release */
   readonly release?: string;
-  readonly auth?: boolean | undefined;
+  readonly auth?: boolean | "keep" | undefined;
 }
 
 /** The start of the first member's process, or the moment at which the output matches. */

@@ -2,7 +2,7 @@ import { isAuthEnabled, ROOT } from "../../client";
 import { parseDays } from "../../cluster/units";
 import { quotedCommand } from "../../common/advice";
 import { renderColumns } from "../../common/columns";
-import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
+import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import { printLine, printNotice, printWarning } from "../../common/print";
 import { formatDay } from "../../common/time";
@@ -13,7 +13,7 @@ import { listCertificates, type ListedCertificate } from "../../pki/inventory";
 import { ensurePki, issueCertificates, renewCertificates, type PkiStep } from "../../pki/issue";
 import { pkiWarnings } from "../../pki/validate";
 import { loadForPki, requirePkiFolder } from "../../project/certificates";
-import { explicitDefinition, type DefinitionOptions } from "../../project/definition-file";
+import { explicitDefinition, ignoreOwnError, type DefinitionOptions } from "../../project/definition-file";
 import { oneOf } from "../../project/options";
 import { EXPIRES_SOON_MS } from "../../x509/facts";
 import { repeated, type CliCommand } from "../common-options";
@@ -134,32 +134,16 @@ async function issue(members: readonly string[], options: IssueOptions, signal: 
   }
 
   pkiWarnings(cluster).forEach(printWarning);
-  const applications = clients.filter((name) => name !== "operator" && name !== ROOT);
-  if (applications.length > 0) await warnWithoutAuth(applications, selected, signal);
+  if (clients.some((name) => name !== "operator" && name !== ROOT)) await warnWithoutAuth(selected, signal);
 }
 
-/**
- * Warns if etcd's authentication is disabled or cannot be checked. Without authentication, the client certificates just
- * issued to `applications` give access to all keys.
- */
-async function warnWithoutAuth(
-  applications: readonly string[],
-  options: DefinitionOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  try {
-    await withMembers(options, signal, async (client, connection) => {
-      const { value: isEnabled } = await client.hedged(isAuthEnabled, { signal });
-      if (!isEnabled) warnAboutDisabledAuth(connection, options);
-    });
-  } catch (error) {
-    signal.throwIfAborted();
-    if (!(error instanceof CdktfEtcdError)) throw error;
-    printWarning({
-      message: `cannot check whether authentication is enabled: ${error.message}`,
-      remedy: `until it is, ${joinAnd(applications)} can read and write all keys, and create users that keep this access`,
-    });
-  }
+/** Warns if the cluster runs without authentication, so that a new client certificate gives access to all keys. */
+async function warnWithoutAuth(options: DefinitionOptions, signal: AbortSignal): Promise<void> {
+  await withMembers(options, signal, async (client, connection) => {
+    const { value: isEnabled } = await client.hedged(isAuthEnabled, { signal });
+    if (!isEnabled) warnAboutDisabledAuth(connection, options);
+  }).catch(ignoreOwnError);
+  signal.throwIfAborted();
 }
 
 interface ListOptions extends DefinitionOptions {

@@ -44,7 +44,10 @@ export function declare(program: CliCommand, run: Run): void {
     .option("--name <name>", "with --endpoints, the name of the cluster in the files of --report")
     .option("-v, --verbose", "also print the checks that passed or were skipped")
     .addOption(
-      new Option("--post-deploy", "for Terraform: implies --wait, ignores ETCDCTL_* variables").hideHelp(),
+      new Option(
+        "--post-deploy",
+        "for Terraform: implies --wait, ignores ETCDCTL_* variables, and enables authentication in an unused cluster",
+      ).hideHelp(),
     )
     .action((options: VerifyCommandOptions) => run((signal) => verify(options, signal)));
 }
@@ -88,7 +91,8 @@ async function parseAndVerify(options: VerifyCommandOptions, signal: AbortSignal
   // `--report` files like any other failure.
   const checks = parseChecks(options);
   const skip = splitList(options.skip ?? "");
-  const parsed = { ...options, checks, skip, waitMs: parseWait(options), afterDeploy: options.postDeploy };
+  const lastStep = { afterDeploy: options.postDeploy, enablesAuth: options.postDeploy };
+  const parsed = { ...options, ...lastStep, checks, skip, waitMs: parseWait(options) };
   return verifyCluster(parsed, { signal, onLine: printLine, showWait });
 }
 

@@ -61,7 +61,7 @@ export async function applicationConfiguration(
   const asOperator = { cluster: given.cluster, stack: given.stack, deployed };
   const found = await readUser(user, isPatroni, asOperator, signal);
 
-  const hasAuth = found?.isAuthEnabled === true || cluster?.auth === true;
+  const hasAuth = cluster?.auth === true || (found?.isAuthEnabled ?? cluster?.auth === "default");
   const needsPassword = isPatroni && (hasAuth || !leaf.hasCommonName);
   const certificate = missingCertificate(client, leaf, needsPassword);
   const access = missingAccess(found, leaf, { hasAuth, needsPassword });

@@ -43,7 +43,7 @@ export const listUsers = (member: MemberClient) => member.call(({ auth }, call) 
 
 /**
  * Plans how to enable or disable etcd's authentication, as the cluster definition's `auth` setting demands. Changes
- * nothing. `auth` must be set.
+ * nothing. `auth` must be `true` or `false`.
  *
  * @returns the plan, which includes:
  * - `missing`: the users that still need the root role
@@ -110,7 +110,7 @@ export async function usersWithPassword(
   );
   if (saved !== undefined) return names.filter((name) => Boolean(saved.users.get(name)?.passwordHash));
   throw new ExternalError(`cannot read the users in the database of ${member.endpoint.label}`, {
-    remedy: `run ${quotedCommand("verify")}; if \`up\` has to repair the member, remove auth: true for that run`,
+    remedy: `run ${quotedCommand("verify")}; if \`up\` has to repair the member, set auth: keep for that run`,
   });
 }
 
@@ -127,7 +127,7 @@ function conflictError(
   const risk = disable.length > 0 ? " (meanwhile, every client has full access)" : "";
   return new UsageError(`auth: true does not accept users that an application may have created: ${reasons}`, {
     remedy: [
-      "to keep these users, remove auth: true; authentication then stays as it is",
+      "to keep these users, set auth: keep; authentication then stays as it is",
       `to replace them${risk}, run:`,
       ...commands.map((words) => `  ${commandFor("etcdctl")} ${words}`),
       `  ${commandFor("up")}`,
@@ -136,8 +136,8 @@ function conflictError(
 }
 
 /**
- * Enables or disables etcd authentication to match `cluster.auth`, which must be set. Before enabling it, grants the
- * role root to cdktf-etcd's own users, e.g. `operator`. Safe to repeat after an interruption.
+ * Enables or disables etcd authentication to match `cluster.auth`, which must be a boolean. Before enabling it, grants
+ * the role root to cdktf-etcd's own users, e.g. `operator`. Safe to repeat after an interruption.
  *
  * @param force if true, authentication is enabled first, and the `UsageError` below is thrown only afterwards
  * @throws {UsageError} if an application seems to be using the name of one of cdktf-etcd's own users

@@ -132,7 +132,7 @@ function refuseConflicts({ users }: Authentication, cluster: Cluster): void {
   if (conflicts.length > 0) {
     throw new UsageError(
       `auth: true does not accept users in this backup that an application may have created: ${joinAnd(conflicts)}`,
-      { remedy: `remove auth: true for the restore; then set it again, and run ${quotedCommand("up")}` },
+      { remedy: `set auth: keep for the restore; then set auth: true again, and run ${quotedCommand("up")}` },
     );
   }
 }

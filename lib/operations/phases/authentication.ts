@@ -12,40 +12,63 @@ import { isRunByTerraform } from "../../terraform/deploy-variables";
 import { applyAuth, listUsers, planAuth, usersWithPassword } from "../auth/authentication";
 import { listPermissions } from "../auth/grant";
 import { permissionTable } from "../auth/permission-table";
+import { canEnableUnasked, enableIfUnused } from "../auth/unused-cluster";
 import { verifyCluster } from "../verify";
 import type { ChangeContext, Phase, PhaseWork, RunState } from "./phase";
 
+const NEW_CLUSTER_NOTE = "enable authentication when the members have started";
+
+/** Leaves authentication to the check at the end of the command, which enables it if the cluster is unused. */
+const PENDING: PhaseWork = { ...NO_WORK, run: ({ outcome }) => void (outcome.isAuthPending = true) };
+
 /** Phase of `up` and `roll` that enables or disables etcd authentication, according to `auth` in the definition. */
 export const authentication: Phase = async ({ scope, machines, clusterState }, context) => {
-  const { cluster } = context;
+  const { cluster, io } = context;
+  const isNew = clusterState.listed.length === 0;
   if (cluster.auth === undefined || scope === "removals") return NO_WORK;
-  if (clusterState.listed.length === 0) return cluster.auth ? enableInNewCluster(machines, context) : NO_WORK;
-  if (scope === "infrastructure") {
-    return { ...NO_WORK, run: ({ outcome }) => void (outcome.isAuthPending = true) };
+  if (isNew && cluster.auth === false) return NO_WORK;
+  if (isNew && cluster.auth === true) return enableInNewCluster(machines, context);
+  if (scope === "infrastructure") return PENDING;
+
+  const enable = withQuorum(machines, (client) => enableIfUnused(client, cluster, io));
+  if (isNew) return { ...NO_WORK, notes: [NEW_CLUSTER_NOTE], run: enable };
+
+  // The default changes no cluster in use. Under `cdktf deploy`, there is no terminal for the question.
+  const mayAsk = cluster.auth !== "default" && !isRunByTerraform();
+  const plan = async (client: ClusterClient): Promise<PhaseWork> => {
+    if (await canEnableUnasked(client, cluster, io)) {
+      return { ...NO_WORK, summary: ["enable authentication"], needsConsent: false, run: enable };
+    }
+    return mayAsk ? planWithQuestion(client, machines, context) : NO_WORK;
+  };
+
+  if (clusterState.hasQuorum) {
+    const work = await settle(machines.etcd.withClient(votersOf(clusterState.listed), plan));
+    if (work.ok) return work.value;
   }
-  // Under `cdktf deploy`, there is no terminal for the question.
-  if (isRunByTerraform()) return NO_WORK;
-
-  if (!clusterState.hasQuorum) return planLater(machines, context);
-  const plan = await settle(
-    machines.etcd.withClient(votersOf(clusterState.listed), (client) => planWithUsers(client, context)),
-  );
   // Members that do not respond must not prevent the steps that repair them.
-  if (!plan.ok) return planLater(machines, context);
+  return mayAsk ? planLater(machines, context) : PENDING;
+};
 
-  const { summary, switches } = plan.value;
+/** Plans to apply an explicit `auth` to a cluster that may be in use. */
+async function planWithQuestion(
+  planner: ClusterClient,
+  machines: Machines,
+  context: ChangeContext,
+): Promise<PhaseWork> {
+  const { summary, switches } = await planWithUsers(planner, context);
   const run = withQuorum(machines, async (client) => {
     if (summary.length > 0) await applyAsShown(summary, client, context);
   });
   // Turning it on or off needs consent on every target.
   return { ...NO_WORK, summary, run, ...(switches && { needsConsent: true }) };
-};
+}
 
 /** Returns the deployment step that enables etcd authentication in a new cluster once its members have started. */
 const enableInNewCluster = (machines: Machines | undefined, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
   // No confirmation is needed: there are no clients yet that could be locked out.
-  notes: ["enable authentication when the members have started"],
+  notes: [NEW_CLUSTER_NOTE],
   run:
     machines === undefined
       ? (state) => enableAfterBoot(state, context)
@@ -79,12 +102,14 @@ const planLater = (machines: Machines, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
   notes: ["check authentication at the end, because the users cannot be read yet"],
   run: withQuorum(machines, async (client) => {
-    const { io } = context;
+    const { cluster, io } = context;
+    await enableIfUnused(client, cluster, io);
+
     const plan = await untilAccepted({ purpose: "read the users" }, io.signal, () =>
       planWithUsers(client, context),
     );
     plan.summary.forEach((line) => io.onLine(line));
-    if (plan.switches) await io.ask(applyQuestion(context.cluster));
+    if (plan.switches) await io.ask(applyQuestion(cluster));
     await applyAsShown(plan.summary, client, context);
   }),
 });

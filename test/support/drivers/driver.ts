@@ -16,7 +16,7 @@ export const isRenamed = (member: Member): boolean => member.endsWith("2");
 export interface Definition {
   readonly members: readonly Member[];
   readonly settings?: SettingsInput | undefined;
-  readonly auth?: boolean | undefined;
+  readonly auth?: boolean | "keep" | undefined;
   readonly etcd: TestEtcd;
 }
 

@@ -174,7 +174,7 @@ export class Lab {
     members?: number;
     settings?: SettingsInput;
     etcd?: TestEtcd;
-    auth?: boolean;
+    auth?: boolean | "keep";
   }): Promise<void> {
     const { project } = this;
     const old = parse(await readFile(join(project.folder, "cluster.yaml"), "utf8")) as ClusterDefinition;

@@ -70,7 +70,7 @@ export interface LabDefinition {
   readonly backup?:
     false | { readonly folder?: string; readonly maxDiskPercent?: number; readonly copyCommand?: string };
   readonly tls?: ClusterDefinition["tls"];
-  readonly auth?: boolean | undefined;
+  readonly auth?: boolean | "keep" | undefined;
 }
 
 /**
