@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { ServiceRegistry } from "cdktf-etcd/discovery";
 
-/** Output of `cdktf-etcd connect --output json`. */
+/** Output of `cdktf-etcd connect --client NAME --output json`. */
 interface Connection {
   readonly endpoints: readonly string[];
   readonly tls: { readonly caFile: string; readonly certFile: string; readonly keyFile: string } | null;
@@ -13,7 +13,7 @@ export function openRegistry(): ServiceRegistry {
   const text = process.env["ETCD_CONNECTION"];
   if (text === undefined || text === "")
     throw new Error(
-      'ETCD_CONNECTION is not set: export ETCD_CONNECTION="$(cdktf-etcd connect --output json)"',
+      'ETCD_CONNECTION is not set: export ETCD_CONNECTION="$(cdktf-etcd connect --client NAME --output json)"',
     );
   const { endpoints, tls, user } = JSON.parse(text) as Connection;
   return new ServiceRegistry({

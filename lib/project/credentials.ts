@@ -5,7 +5,7 @@ import { parse } from "node:path";
 import type { TlsOptions, UserCredentials } from "../client";
 import type { TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
-import { PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
+import { OPERATOR, PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
@@ -140,7 +140,7 @@ export interface ClientCertificateOptions extends TlsFileOptions {
  * Returns the paths of the CA, certificate and key with which the CLI connects; undefined without TLS. They are the
  * administrator's files, unless `--client NAME` selects an application's.
  *
- * @throws {UsageError} if `--client` is given, but cdktf-etcd does not manage the cluster's certificates
+ * @throws {UsageError} if `--client` names an application, but cdktf-etcd does not manage the cluster's certificates
  * @throws {ExternalError} if `--client` is given, and one of its files is missing
  */
 export function clientFiles(
@@ -157,6 +157,7 @@ export function clientFiles(
 
   const layout = pkiLayout({ name: clusterName, target });
   if (operator.caFile !== layout.clientCa.certFile) {
+    if (client === OPERATOR) return operator;
     throw new UsageError(
       `--client ${client}: the certificates of cluster ${clusterName} are not managed by cdktf-etcd`,
       { remedy: "use --cert and --key instead" },

@@ -48,7 +48,7 @@ async function connect(...options: string[]): Promise<string> {
 
 test.each(FORMATS)("connect: %s with certificates and a user", async (format) => {
   deployed("https", TLS);
-  expect(await connect("--user", "my-app", "--output", format)).toMatchSnapshot();
+  expect(await connect("--client", "operator", "--user", "my-app", "--output", format)).toMatchSnapshot();
 });
 
 test.each(FORMATS)("connect: %s without TLS contains only the endpoints", async (format) => {
@@ -130,21 +130,55 @@ describe("connect: for a cluster that was deployed elsewhere", () => {
   });
 });
 
-test.each([
-  [["--output", "json"], true],
-  [["--output", "json", "--user", "app"], true],
-  [["--output", "json", "--cert", TLS.certFile, "--key", TLS.keyFile], false],
-  [["--output", "shell"], false],
-])("connect %j: warns about the operator's key: %s", async (options, warns) => {
-  deployed("https", TLS);
-  const { code, stderr } = await cli("connect", ...options);
-  expect(code).toBe(EXIT.ok);
-  expect(stderr).toMatch(warns ? /uses the operator's key/ : /^$/);
+describe("connect --output json: the operator's key", () => {
+  const json = ["--output", "json"];
+
+  test.each([[[]], [["--user", "app"]], [["--cacert", TLS.caFile]]])(
+    "is refused with %j",
+    async (options) => {
+      deployed("https", TLS);
+      const { code, stdout, stderr } = await cli("connect", ...json, ...options);
+      expect([code, stdout]).toEqual([EXIT.usage, ""]);
+      expect(stderr).toContain("--output json requires --client or --cert");
+      expect(stderr).toContain("--client operator");
+    },
+  );
+
+  test("is refused with --outputs-file, and printed with --client operator", async () => {
+    const members = [{ name: "a", endpoint: "https://h:1", peerUrl: "https://h:2", address: "h" }];
+    const value = { schemaVersion: 2, name: "demo", target: "local", members, learners: [], tls: TLS };
+    writeFileSync("outputs.json", JSON.stringify({ etcd: { value } }));
+    const options = [...json, "--outputs-file", "outputs.json"];
+    expect((await cli("connect", ...options)).stderr).toContain("requires --client or --cert");
+    expect(JSON.parse(await connect(...options, "--client", "operator"))).toMatchObject({
+      tls: { keyFile: `/srv/${TLS.keyFile}` },
+    });
+  });
+
+  test("is not taken from the variables of an earlier connect", async () => {
+    vi.stubEnv("ETCDCTL_CACERT", TLS.caFile);
+    vi.stubEnv("ETCDCTL_CERT", TLS.certFile);
+    vi.stubEnv("ETCDCTL_KEY", TLS.keyFile);
+    const options = [...json, "--endpoints", "10.0.0.11"];
+    const { code, stdout, stderr } = await cli("connect", ...options);
+    expect([code, stdout]).toEqual([EXIT.usage, ""]);
+    expect(stderr).toContain("requires --cert and --key");
+    await connect(...options, "--cert", TLS.certFile, "--key", TLS.keyFile);
+  });
+
+  test("is still the default of the shell format", async () => {
+    deployed("https", TLS);
+    const { code, stdout, stderr } = await cli("connect");
+    expect([code, stderr]).toEqual([EXIT.ok, ""]);
+    expect(stdout).toContain(TLS.keyFile);
+  });
 });
 
 test("docs/applications.md: describes all fields of the JSON", async () => {
   deployed("https", TLS);
-  const { tls, ...top } = JSON.parse(await connect("--output", "json")) as { tls: object };
+  const { tls, ...top } = JSON.parse(await connect("--client", "operator", "--output", "json")) as {
+    tls: object;
+  };
   const fields = Object.keys(tls).map((name) =>
     page.includes(`\`tls.${name}`) ? `tls.${name}` : `.${name}`,
   );

@@ -1,11 +1,13 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { clientFormats } from "../../lib/cli/output/client-configuration";
-import { defaultEtcd } from "../support/etcd";
-import { RawCluster } from "../support/raw-cluster";
+import { CliProject } from "../support/cli";
+import { expectSuccess } from "../support/succeeds";
 import { SOON } from "../support/timeouts";
+
+const EXAMPLES = ["greeting-service", "greeting-client"];
 
 /** Returns the command in the README that starts an example. */
 function commandOf(example: string): string {
@@ -15,19 +17,27 @@ function commandOf(example: string): string {
   return [...commands][0] ?? "";
 }
 
-let cluster: RawCluster;
-let connection: string;
+/** Runs the lines of a page that give an application access, and returns its ETCD_CONNECTION, if they set it. */
+function giveAccess(page: string): Promise<string> {
+  const lines = readFileSync(page, "utf8").match(/^.*cdktf-etcd (pki|grant|connect) .*$/gm) ?? [];
+  const script = lines.join("\n").replaceAll("cdktf-etcd ", "$CLI ");
+  const run = project.shell(`set -e\n{\n${script}\n} >&2\nprintf %s "$ETCD_CONNECTION"`);
+  return expectSuccess(run).then(({ stdout }) => stdout);
+}
+
+let project: CliProject;
+/** The value of ETCD_CONNECTION for each example. */
+const connections = new Map<string, string>();
 const programs: Program[] = [];
 beforeAll(async () => {
-  cluster = await RawCluster.start({ binaries: await defaultEtcd(), tls: {} });
-  const { clientAuthority, operator } = cluster.secrets!;
-  const { endpoints } = cluster;
-  const tls = { caFile: clientAuthority.caFile, ...operator };
-  connection = clientFormats.json({ clusterName: "demo", endpoints, tls });
+  project = await CliProject.createKept({ members: 1, auth: true });
+  await project.write("examples/local.yaml", readFileSync(join(project.folder, "cluster.yaml")));
+  await project.succeeds("up", "--yes");
+  for (const example of EXAMPLES) connections.set(example, await giveAccess(`examples/${example}/README.md`));
 });
 afterAll(async () => {
   for (const { child } of programs) child.kill("SIGKILL");
-  await cluster?.stop();
+  await project?.dispose();
 });
 
 class Program {
@@ -35,7 +45,7 @@ class Program {
   readonly exit: Promise<unknown[]>;
   private text = "";
 
-  constructor(example: string) {
+  constructor(example: string, connection = connections.get(example)) {
     // `exec`, so that the program receives signals, not the shell.
     this.child = spawn("sh", ["-c", `exec ${commandOf(example)}`], {
       env: { ...process.env, ETCD_CONNECTION: connection },
@@ -112,14 +122,41 @@ describe("three greeting services and a client", () => {
   });
 });
 
-test.each(["greeting-service", "greeting-client"])(
-  "%s: reports a missing ETCD_CONNECTION and how to set it",
-  async (example) => {
-    connection = "";
-    const program = new Program(example);
-    expect(await program.exit).toEqual([1, null]);
-    expect(program.lines).toEqual([
-      'ETCD_CONNECTION is not set: export ETCD_CONNECTION="$(cdktf-etcd connect --output json)"',
-    ]);
-  },
-);
+test("greeting-client: its certificate cannot register a service", async () => {
+  const put = await project.run(["etcdctl", "--client", "greeting-client", "put", "/micro/greeting/a", "b"]);
+  expect(put.output).toContain("permission denied");
+});
+
+test("docs/discovery.md: the application registers and discovers with its own certificate", async () => {
+  await giveAccess("docs/discovery.md");
+  const page = readFileSync("docs/discovery.md", "utf8");
+  const lines = [...page.matchAll(/^```ts\n(.*?)^```$/gms)].flatMap(([, code = ""]) => code.split("\n"));
+  // The two programs become one, which keeps its registration so that it can discover it.
+  const imports = lines.filter((line) => line.startsWith("import ") && !line.includes("./registering"));
+  const body = lines.filter((line) => !line.startsWith("import ") && !line.includes("registration.close()"));
+  const source = [...imports, "void (async () => {", ...body, "})();"]
+    .join("\n")
+    .replace("export const", "const")
+    .replaceAll("cdktf-etcd/discovery", resolve("lib/discovery"));
+  await project.write("main.ts", source);
+
+  const program = project.startProgram([process.execPath, resolve("bin/run.js"), "main.ts"]);
+  await expect
+    .poll(() => program.output(), SOON)
+    .toMatch(/^added user-srv\/login \S+ http:\/\/10.0.3.7:8080$/m);
+
+  const [register = ""] = /^cdktf-etcd services register .* -- /m.exec(page) ?? [];
+  const [login = ""] = /^eval .*/m.exec(page) ?? [];
+  const { stderr } = await expectSuccess(
+    project.shell(`${login}; ${register} true`.replaceAll("cdktf-etcd ", "$CLI ")),
+  );
+  expect(stderr).toContain("using ETCDCTL_ENDPOINTS");
+});
+
+test.each(EXAMPLES)("%s: reports a missing ETCD_CONNECTION and how to set it", async (example) => {
+  const program = new Program(example, "");
+  expect(await program.exit).toEqual([1, null]);
+  expect(program.lines).toEqual([
+    'ETCD_CONNECTION is not set: export ETCD_CONNECTION="$(cdktf-etcd connect --client NAME --output json)"',
+  ]);
+});

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { UsageError } from "../../common/errors";
 import { singleQuoted } from "../../common/messages";
-import { printLine, printWarning } from "../../common/print";
+import { printLine } from "../../common/print";
 import { findOnPath } from "../../common/run-program";
 import type { EndpointOptions } from "../../connection/endpoint-options";
 import { readPassword } from "../../project/credentials";
@@ -71,18 +71,28 @@ async function connect(
 async function printClientConfiguration(output: ClientFormat, options: EndpointOptions): Promise<void> {
   const { clientConfiguration } = await import("../../connection/client-configuration.js");
   const configuration = await clientConfiguration(options);
+  if (output === "json" && configuration.tls?.keyFile !== undefined) requireChosenCertificate(options);
   printLine(clientFormats[output](configuration));
 
   if (output === "shell" && findOnPath("etcdctl").length === 0) {
     const etcdctl = await (await import("../../operations/etcdctl.js")).installedEtcdctl(options);
     if (etcdctl !== undefined) printLine(`export PATH="$PATH":${singleQuoted(dirname(etcdctl))}`);
   }
+}
 
-  const isOperator = (options.client ?? options.cert ?? options.endpoints) === undefined;
-  if (output === "json" && isOperator && configuration.tls?.keyFile !== undefined) {
-    printWarning({
-      message: "this configuration uses the operator's key, which has full access to the cluster",
-      remedy: "for an application, use --client NAME, or --cert and --key",
-    });
+/** Throws unless the user has chosen the client's certificate, so that no application gets full access by default. */
+function requireChosenCertificate({ client, cert, endpoints }: EndpointOptions): void {
+  if ((client ?? cert) !== undefined) return;
+  if (endpoints !== undefined) {
+    throw new UsageError("--output json requires --cert and --key, because ETCDCTL_KEY may have full access");
   }
+  throw new UsageError(
+    "--output json requires --client or --cert, because the operator's key has full access",
+    {
+      remedy: [
+        "for an application, use --client NAME with a certificate from `pki issue`, or else --cert and --key",
+        "for an administrator, use --client operator",
+      ].join("\n"),
+    },
+  );
 }
