@@ -45,7 +45,8 @@ function readAsApplication(project: CliProject): Promise<string[]> {
 function documentedKeys(warning: string, checksum: string): NonNullable<ClusterDefinition["etcd"]> {
   const sectionOf = (page: string, heading: string): string =>
     readFileSync(page, "utf8").split(`## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
-  const [, heading = "", page = ""] = /see "(.+?)" in (\S+\.md)/.exec(warning) ?? [];
+  const [, page = "", anchor = ""] = /see (\S+\.md)#([\w-]+)/.exec(warning) ?? [];
+  const heading = anchor.replaceAll("-", " ").replace(/^./, (first) => first.toUpperCase());
   const [, title = "", linked = ""] = /\[(.+?)\]\((\w+\.md)#/.exec(sectionOf(page, heading)) ?? [];
   const section = sectionOf(join(dirname(page), linked), title);
   const yaml = /```yaml\n([^`]+)/.exec(section)?.[1] ?? "";
@@ -63,7 +64,7 @@ test(
     expect(await readAsApplication(project)).toEqual(["/app/a", "/other/secret"]);
     const output = await project.succeeds("verify");
     const warning = output.slice(output.indexOf(`etcd 3.6.17 ${WARNING}`));
-    expect(warning).toContain("Upgrade to 3.6.18 or later");
+    expect(warning).toContain("upgrade to 3.6.18 or later");
     expect((await project.run(["verify", "--strict"])).code).toBe(1);
 
     const mirror = await releaseServer(fixed);

@@ -212,7 +212,7 @@ export function permissionBypass(text: string): Finding[] {
     ({ fixedIn }) =>
       warned(
         `etcd ${text} lets users act beyond their permissions`,
-        `Upgrade to ${fixedIn} or later, and review the users: see "Old releases" in docs/security.md. Packages of Linux distributions may contain the fix under an older number: see their changelog.`,
+        `In production, upgrade to ${fixedIn} or later: see docs/security.md#old-releases.`,
       ),
   );
 }
