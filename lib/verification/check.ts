@@ -261,14 +261,14 @@ export async function allMetrics({ members }: CheckContext): Promise<Metrics[]> 
  */
 export function checkPeerPorts(
   context: CheckContext,
-  check: (ports: readonly PeerPort[]) => MemberFindings,
+  check: (ports: readonly PeerPort[], member: CheckedMember) => MemberFindings,
   ifUnknown: (reason: string) => Finding = skipped,
 ): Promise<Finding[]> {
-  return checkAll(context, async ({ status, peers }) => {
+  return checkAll(context, async (member) => {
     // A member that answers with a login or permission error counts as responding.
-    if (isSilent(await status)) return noResponse;
-    const ports = await peers();
-    return ports.length === 0 ? ifUnknown("its peer URLs are unknown") : check(ports);
+    if (isSilent(await member.status)) return noResponse;
+    const ports = await member.peers();
+    return ports.length === 0 ? ifUnknown("its peer URLs are unknown") : check(ports, member);
   });
 }
 

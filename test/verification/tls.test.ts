@@ -62,6 +62,24 @@ test("mutual TLS: passes with one CA for clients and peers", async () => {
   expect(outcomes(await ask(cluster))).toEqual(ids.map(() => "passed"));
 });
 
+test.each([
+  { allowed: "all names", flags: [], outcome: "failed" },
+  { allowed: "only the members", flags: ["--peer-cert-allowed-cn=etcd-1"], outcome: "passed" },
+])("peer-access: with authentication and one CA, has $outcome if the port allows $allowed", async (row) => {
+  const tls = { clientAuthority: authority, peerAuthority: authority, operator: "root" };
+  const cluster = await start({ tls, flags: row.flags });
+  await cluster.etcdctl(["user", "add", "root:secret"]);
+  await cluster.etcdctl(["user", "grant-role", "root", "root"]);
+  await cluster.etcdctl(["auth", "enable"]);
+  expect(check(await ask(cluster), "peer-access").outcome).toBe(row.outcome);
+
+  // The port accepts a member's certificate in both cases, which says nothing about clients.
+  const { certFile, keyFile } = await authority.issue("as-member", { commonName: "etcd-1" });
+  const asMember = { ...cluster.tls, cert: await readFile(certFile), key: await readFile(keyFile) };
+  const report = await ask(cluster, { tls: asMember, user: { name: "root", password: "secret" } });
+  expect(check(report, "peer-access").results).toMatchObject([{ kind: "unfinished" }]);
+});
+
 // In TLS 1.2, a server rejects the client certificate during the handshake.
 test("mutual TLS: reports the same causes with TLS 1.2", async () => {
   const cluster = await start({ flags: ["--tls-max-version=TLS1.2"] });

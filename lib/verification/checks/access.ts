@@ -1,6 +1,8 @@
-import { settle } from "../../client";
+import { settle, type TlsOptions } from "../../client";
 import { changeByRestoreAdvice, hasDefinition } from "../../common/advice";
 import { getVersion } from "../../common/version-probe";
+import { isSignedByAny } from "../../x509/facts";
+import { certificatesIn } from "../../x509/pem";
 import { isLoopback, isPlainText } from "../addresses";
 import {
   checkAll,
@@ -9,6 +11,7 @@ import {
   isSilent,
   noResponse,
   passed,
+  permanentFailure,
   skipped,
   unfinished,
   warned,
@@ -98,12 +101,12 @@ export const peerAccess: Check = {
   run: (context) =>
     checkPeerPorts(
       context,
-      (ports) => Promise.all(ports.map((port) => checkPeerPort(context, port))),
+      (ports, member) => Promise.all(ports.map((port) => checkPeerPort(context, member, port))),
       unfinished,
     ),
 };
 
-async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Finding> {
+async function checkPeerPort(context: CheckContext, member: CheckedMember, port: PeerPort): Promise<Finding> {
   const { url, host, unreachableReason, tls } = port;
   // This is not a warning, because a firewall should block the peer port.
   if (unreachableReason !== undefined) return skipped(unreachableReason);
@@ -119,7 +122,8 @@ async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Fin
     );
   }
 
-  const { toForeign, toClient, inTheClear } = await tryAsPeer(port, context);
+  const asClient = await mustRejectClients(context, member);
+  const { toForeign, toClient, inTheClear } = await tryAsPeer(port, context, asClient);
   if (inTheClear === "etcd") {
     return openToPeers(`${url} also accepts plain text`, "Remove the http:// URL from --listen-peer-urls.");
   }
@@ -129,14 +133,10 @@ async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Fin
       "Set --peer-client-cert-auth and --peer-trusted-ca-file.",
     );
   }
-  if (toForeign === "accepted" || toClient === "accepted") {
-    const accepted = toForeign === "accepted" ? "a self-signed certificate" : "a client certificate";
-    return openToPeers(
-      `${url} accepts peers with ${accepted}`,
-      "Set --peer-trusted-ca-file to the peer CA only.",
-      toClient === "accepted" ? "every client with a certificate" : undefined,
-    );
+  if (toForeign === "accepted") {
+    return openToPeers(`${url} accepts peers with a self-signed certificate`, TRUST_ONLY_PEERS);
   }
+  if (toClient === "accepted") return acceptsOurCertificate(context, url);
 
   const answers = [tls.answer, toForeign, toClient].filter((answer) => answer !== undefined);
   const others = toClient === undefined ? " and unknown CAs" : ", unknown CAs and client certificates";
@@ -145,5 +145,47 @@ async function checkPeerPort(context: CheckContext, port: PeerPort): Promise<Fin
     : unfinished(`no result from ${url} in time`);
 }
 
-const openToPeers = (what: string, remedy: string, who = "anyone who can connect"): Finding =>
-  failed(`${what}: ${who} can write any data`, remedy);
+const TRUST_ONLY_PEERS = "Set --peer-trusted-ca-file to the peer CA only.";
+
+const openToPeers = (what: string, remedy: string): Finding =>
+  failed(`${what}: anyone who can connect can write any data`, remedy);
+
+/**
+ * Whether a member's peer port must reject our client certificate. Peers may share a CA with clients, as with kubeadm,
+ * but only without authentication, when every client has full access anyway.
+ */
+async function mustRejectClients(context: CheckContext, member: CheckedMember): Promise<boolean> {
+  if (context.tls?.cert === undefined) return false;
+  if (isForClientsOnly(context.tls)) return true;
+
+  // The check `authentication` reports a failure of this request.
+  const auth = await settle(readAuthEnabled(context, member));
+  return auth.ok && auth.value;
+}
+
+/** Whether the peer CA is known, and did not sign our client certificate. */
+function isForClientsOnly({ cert, peerCa }: TlsOptions = {}): boolean {
+  return (
+    cert !== undefined && peerCa !== undefined && !isSignedByAny(certificatesIn(cert), certificatesIn(peerCa))
+  );
+}
+
+/** Returns the finding for a peer port that has accepted our client certificate. */
+async function acceptsOurCertificate({ tls, members }: CheckContext, url: string): Promise<Finding> {
+  const reason = `${url} accepts peers with a client certificate: every client with a certificate can write any data`;
+  if (isForClientsOnly(tls)) return failed(reason, TRUST_ONLY_PEERS);
+
+  // A port that accepts a member may still reject clients, by their CA or with --peer-cert-allowed-cn.
+  const [ours] = certificatesIn(tls?.cert);
+  const ports = await Promise.all(members.map((member) => member.peers()));
+  if (ports.flat().some((port) => port.tls.chain[0]?.subject === ours?.subject)) {
+    return unfinished(
+      "the client certificate has the subject of a peer certificate",
+      "Check again, with a certificate that no member uses.",
+    );
+  }
+  return permanentFailure(
+    reason,
+    "Use a separate CA for peers. To keep the quorum, follow docs/certificates.md#give-the-peers-their-own-ca.",
+  );
+}

@@ -1,9 +1,7 @@
 import type { SecureContext } from "node:tls";
-import { addressOf, type Address, type Answer, type Endpoint, type TlsOptions } from "../../client";
+import { addressOf, type Address, type Answer, type Endpoint } from "../../client";
 import type { ListedMember, StatusAnswer } from "../../client/member-status";
 import { getVersion, type VersionReply } from "../../common/version-probe";
-import { isSignedByAny } from "../../x509/facts";
-import { certificatesIn } from "../../x509/pem";
 import { isLoopback, isPlainText, isUnspecified } from "../addresses";
 import type { ClusterExpectation } from "../options";
 import type { HttpOptions } from "./member-http";
@@ -98,8 +96,8 @@ interface PeerAnswers {
   /** Whether the peer port accepted or refused a self-signed certificate. */
   readonly toForeign: TlsHandshake["answer"];
   /**
-   * Whether the peer port accepted or refused our client certificate. `undefined` if this was not tested, for example
-   * because peers and clients share a CA. `"undecided"` if the connection failed for a different reason.
+   * Whether the peer port accepted or refused our client certificate. `undefined` if this was not tested.
+   * `"undecided"` if the connection failed for a different reason.
    */
   readonly toClient: TlsHandshake["answer"] | undefined;
   readonly inTheClear: VersionReply;
@@ -143,27 +141,23 @@ export async function probePeerPort(
  *
  * - a plain-text request
  * - a self-signed certificate
- * - our client certificate, only if clients are known to have a different CA from peers
+ * - our client certificate, if `asClient` is set
  *
  * The attempts appear in etcd's log. Never throws.
  */
-export async function tryAsPeer({ url, host }: PeerPort, options: ProbeOptions): Promise<PeerAnswers> {
+export async function tryAsPeer(
+  { url, host }: PeerPort,
+  options: ProbeOptions,
+  asClient: boolean,
+): Promise<PeerAnswers> {
   const { tlsContexts, callTimeoutMs } = options;
   const address = addressOf(url);
   const answerTo = async (context: SecureContext): Promise<TlsHandshake["answer"]> =>
     (await probeTls({ address, serverName: host }, context, callTimeoutMs)).answer;
   const [toForeign, toClient, inTheClear] = await Promise.all([
     answerTo(tlsContexts.foreign()),
-    isForClientsOnly(tlsContexts.options) ? answerTo(tlsContexts.own()) : undefined,
+    asClient ? answerTo(tlsContexts.own()) : undefined,
     getVersion(address, callTimeoutMs),
   ]);
   return { toForeign, toClient, inTheClear };
-}
-
-/** Whether peer ports should reject our client certificate: true if the peer CA is known and did not sign it. */
-function isForClientsOnly({ cert, peerCa }: TlsOptions = {}): boolean {
-  // If the peer CA is unknown, the same CA may sign both client and peer certificates.
-  return (
-    cert !== undefined && peerCa !== undefined && !isSignedByAny(certificatesIn(cert), certificatesIn(peerCa))
-  );
 }
