@@ -30,8 +30,8 @@ test(
     });
 
     vi.unstubAllEnvs();
-    const project = await CliProject.create({ members: 1, auth: true, local: { etcdPath: found.etcd } });
-    const output = await project.succeeds("up", "--yes");
+    const project = await CliProject.create({ members: 1, local: { etcdPath: found.etcd } });
+    const output = await project.succeeds("up");
     // A warning has a title, and then one line each for the reason and the remedy.
     const warnings = (output.match(/^! .*(\n .*)*/gm) ?? []).filter((text) => text.includes(found.release));
     const lengths = warnings.map((text) => text.split("\n").length);

@@ -30,9 +30,9 @@ let project: CliProject;
 const connections = new Map<string, string>();
 const programs: Program[] = [];
 beforeAll(async () => {
-  project = await CliProject.createKept({ members: 1, auth: true });
+  project = await CliProject.createKept({ members: 1 });
   await project.write("examples/local.yaml", readFileSync(join(project.folder, "cluster.yaml")));
-  await project.succeeds("up", "--yes");
+  await project.succeeds("up");
   for (const example of EXAMPLES) connections.set(example, await giveAccess(`examples/${example}/README.md`));
 });
 afterAll(async () => {
