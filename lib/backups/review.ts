@@ -44,7 +44,7 @@ export interface RestoredUsers {
    * @throws if an application's user seems to have a name that cdktf-etcd needs for `auth: true`, such as `operator`
    */
   review(snapshot: Snapshot, present?: Authentication): Promise<void>;
-  /** Sets up authentication in the restored cluster if the definition has `auth: true`. */
+  /** Creates the members' users in the restored cluster, and enables authentication for `auth: true`. */
   apply(): Promise<void>;
   /**
    * Prints commands that fix etcd's users after a restore has reverted them, e.g. to give an application its access

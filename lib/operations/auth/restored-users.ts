@@ -9,7 +9,7 @@ import {
 } from "../../backups/authentication";
 import type { RestoredUsers } from "../../backups/review";
 import { sourceMembers, type BackupContext } from "../../backups/take";
-import { conflictOf, managedUsers } from "../../changes/member-users";
+import { conflictOf, managedUsers, memberUsers, updateUsers } from "../../changes/member-users";
 import { ROOT } from "../../client";
 import type { Cluster } from "../../cluster/cluster";
 import { OPERATOR } from "../../cluster/pki-layout";
@@ -108,7 +108,8 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
       commands = leaves.flatMap((leaf) => grantCommands(leaf, users.has(leaf.owner), present));
     },
 
-    apply: () => applyToRestored(inBackup, cluster, context),
+    apply: () =>
+      cluster.auth === true ? enableInRestored(inBackup, cluster, context) : addMemberUsers(cluster, context),
 
     advise() {
       for (const name of returningRoots) {
@@ -151,14 +152,27 @@ function grantCommands(leaf: LeafPlan, exists: boolean, present: GrantReport | u
   });
 }
 
+/** Creates the users of members that are newer than the restored backup, if that backup has authentication. */
+async function addMemberUsers(cluster: Cluster, context: BackupContext): Promise<void> {
+  const wanted = memberUsers(cluster, cluster.tls?.operator, cluster.members);
+  if (wanted === undefined) return;
+  // The backup may lock the operator out. The check at the end reports that, and any user that is still missing.
+  await context
+    .withClient((client) => updateUsers(client, { wanted, former: [] }, context))
+    .catch(ignoreOwnError);
+}
+
 /**
- * Enables etcd authentication after a restore, if the cluster definition has `auth: true`.
+ * Enables etcd authentication after a restore, for a definition with `auth: true`.
  *
  * @throws {ExternalError} if that fails, or if a client made a user root while authentication was still off
  */
-async function applyToRestored(backup: Authentication | undefined, cluster: Cluster, context: BackupContext) {
+async function enableInRestored(
+  backup: Authentication | undefined,
+  cluster: Cluster,
+  context: BackupContext,
+) {
   const { withClient } = context;
-  if (cluster.auth !== true) return;
 
   let conflict: UsageError | undefined;
   const now = await withClient(async (client) => {
