@@ -77,16 +77,20 @@ function otherScheme({ state: { wanted, listed } }: GuardContext): UsageError | 
   if (old.size === 0 || isSame) return undefined;
 
   if (!old.has("https:")) {
-    return restoreRequiredError("the cluster was created without TLS, which cannot be changed");
+    const edit = "repeat the edit with auth: true";
+    return restoreRequiredError("the cluster was created without TLS, which cannot be changed", { edit });
   }
   // Without TLS, users who have only a certificate cannot log in.
   const firstStep = "deploy auth: false if authentication is on, ";
-  return restoreRequiredError("the cluster was created with TLS, which cannot be changed", firstStep);
+  return restoreRequiredError("the cluster was created with TLS, which cannot be changed", { firstStep });
 }
 
-const restoreRequiredError = (message: string, firstStep = ""): UsageError =>
+const restoreRequiredError = (
+  message: string,
+  { firstStep = "", edit = "repeat the edit" } = {},
+): UsageError =>
   new UsageError(message, {
-    remedy: `undo the edit\nif you still need the change: ${firstStep}${changeByRestoreAdvice("repeat the edit")}`,
+    remedy: `undo the edit\nif you still need the change: ${firstStep}${changeByRestoreAdvice(edit)}`,
   });
 
 function unsupportedRelease({ state }: GuardContext): UsageError | undefined {

@@ -150,7 +150,7 @@ function clusterOption(isClient: boolean, selector: RunContext): string | undefi
 /**
  * Returns instructions for a definition change that cannot be applied in place: take a backup, edit, then restore.
  *
- * @param edit the text of the editing step, e.g. "remove tls: false"
+ * @param edit the text of the editing step, e.g. "repeat the edit"
  */
 export const changeByRestoreAdvice = (edit: string): string =>
   // The backup comes first, because `backup take` may be unable to connect with the edited definition.
