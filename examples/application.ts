@@ -35,6 +35,8 @@ class ShopStack extends TerraformStack {
       }),
     });
     // The instance gets its private key from the cluster's bucket. User data and Terraform's state do not contain it.
+    // After the deploy, let it use its keys in etcd:
+    // npx cdktf-etcd grant checkout --prefix /checkout/ --read --write --stack cdktf.out/stacks/shop
     const files = etcd.grantClient(CLIENT, role);
 
     new Instance(this, "instance", {

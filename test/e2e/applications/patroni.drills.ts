@@ -179,7 +179,7 @@ describe("Patroni on a cluster without authentication", { timeout: HANG_MS }, ()
   useNewProject();
 
   test("Patroni: starts with an ordinary certificate", async () => {
-    await page.define({ auth: undefined });
+    await page.define({ auth: false });
     await page.run("up");
     await page.run("pki", "issue", "--client=patroni");
     const ordinary = page.configuration(await page.run("connect", "--client=patroni", "--output=patroni"));

@@ -22,16 +22,17 @@ export class Walkthrough {
 
   /** The caller must dispose of `project`. */
   static async create(page: string): Promise<Walkthrough> {
-    const { name } = parse(blockOf(page, "Create the cluster", "yaml")) as { name: string };
+    const [, name = ""] = /init --target ssh (\w+)/.exec(sectionOf(page, "Create the cluster"))!;
     const walkthrough = new Walkthrough(page, await CliProject.createKept({ name }));
     await walkthrough.define();
     return walkthrough;
   }
 
-  /** Writes `cluster.yaml` with the settings of the page. */
+  /** Writes `cluster.yaml` with `auth` as `init` does, and with the settings of the page. */
   async define(changes: ProjectOptions = {}): Promise<void> {
-    const { auth, etcd } = this.yaml("Create the cluster") as ProjectOptions;
-    await this.project.define({ auth, etcd, ...changes });
+    const hasSettings = sectionOf(this.page, "Create the cluster").includes("```yaml");
+    const settings = hasSettings ? (this.yaml("Create the cluster") as ProjectOptions) : {};
+    await this.project.define({ auth: true, ...settings, ...changes });
   }
 
   yaml(heading: string): unknown {
@@ -93,10 +94,13 @@ export class Walkthrough {
   }
 }
 
-function blockOf(page: string, heading: string, language: "sh" | "yaml"): string {
+function sectionOf(page: string, heading: string): string {
   const text = readFileSync(join(__dirname, "../../../../docs", page), "utf8");
-  const section = text.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0];
-  const block = section?.split(`\n\`\`\`${language}\n`)[1]?.split("\n```")[0];
+  return text.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
+}
+
+function blockOf(page: string, heading: string, language: "sh" | "yaml"): string {
+  const block = sectionOf(page, heading).split(`\n\`\`\`${language}\n`)[1]?.split("\n```")[0];
   if (block === undefined) throw new Error(`docs/${page} has no ${language} block below "${heading}"`);
   return block;
 }
