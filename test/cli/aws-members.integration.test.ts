@@ -26,11 +26,11 @@ beforeEach(() => void inEmptyFolder());
 const run = (line: string) => cli(...line.split(" "), "--call-timeout", "20s");
 const etcdctl = (line: string) => cluster.etcdctl(line.split(" "));
 
-function define(names: readonly string[]): void {
-  const members = names.map((name) => ({ name }));
+function define(auth: boolean | "keep" | undefined): void {
+  const members = cluster.members.map(({ name }) => ({ name }));
   writeFileSync(
     "cluster.yaml",
-    JSON.stringify({ name: "demo", target: "aws", members, aws: { region: "eu-west-1" } }),
+    JSON.stringify({ name: "demo", target: "aws", members, auth, aws: { region: "eu-west-1" } }),
   );
 }
 
@@ -54,7 +54,7 @@ function deployedWith(changes: object, ...added: (typeof BOOTING)[]): void {
     address: "127.0.0.1",
     ...changes,
   }));
-  define(cluster.members.map(({ name }) => name));
+  define("keep");
   writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members, learners: [], tls });
 }
 
@@ -129,9 +129,33 @@ test("verify: accepts joining members only at the end of a deploy", async () => 
   expect(stdout).toContain("Run `cdktf-etcd up`, which promotes it.");
 });
 
-test("verify: only warns about auth: true at the end of a deploy, and names roll", async () => {
+test("verify: never enables authentication, except at the end of a deploy", async () => {
   deployed();
-  writeFileSync("cluster.yaml", readFileSync("cluster.yaml", "utf8").replace("{", '{"auth":true,'));
+  define(undefined);
+  expect((await run("verify --wait --checks one-leader")).code).toBe(EXIT.unhealthy);
+  expect(await etcdctl("auth status")).toContain("Status: false");
+
+  expect(await run("verify --post-deploy --checks one-leader")).toMatchObject({ code: EXIT.ok });
+  expect(await etcdctl("auth status")).toContain("Status: true");
+
+  await etcdctl("auth disable");
+  for (const user of ["root", "operator", "etcd-1"]) await etcdctl(`user delete ${user}`);
+});
+
+test("verify: fails at the end of a deploy if a cluster in use is open, and auth is not set", async () => {
+  deployed();
+  define(undefined);
+  await etcdctl("put /app/colour green");
+  const { code, stdout } = await run("verify --post-deploy --checks one-leader");
+  expect(code).toBe(EXIT.unhealthy);
+  expect(stdout).toContain("set auth: true");
+  expect(await etcdctl("auth status")).toContain("Status: false");
+});
+
+test("verify: only warns about auth: true at the end of a deploy to a cluster in use, and names roll", async () => {
+  deployed();
+  define(true);
+  await etcdctl("put /app/colour green");
   const afterDeploy = await run("verify --post-deploy --checks auth-setting");
   expect(afterDeploy.code, afterDeploy.stdout + afterDeploy.stderr).toBe(EXIT.ok);
   expect(afterDeploy.stdout).toContain("Run `cdktf-etcd roll`");

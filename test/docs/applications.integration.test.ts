@@ -12,7 +12,7 @@ const blocks = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, lines = ""]) 
   lines.replaceAll(/^cdktf-etcd /gm, "$CLI "),
 );
 
-/** The page asks for authentication first, but has these commands at its end. */
+/** The other commands need authentication, but the page enables it by hand only at its end. */
 const enablesAuth = (block: string): boolean => block.includes("auth enable");
 const steps = [...blocks.filter(enablesAuth), ...blocks.filter((block) => !enablesAuth(block))];
 
@@ -39,7 +39,7 @@ async function expectWatchToResume(project: CliProject): Promise<void> {
 test(
   "docs/applications.md: an application can access only its own keys, and keeps its watch if a connection goes silent",
   async () => {
-    const project = await CliProject.create({ name: "demo", members: 1 });
+    const project = await CliProject.create({ name: "demo", members: 1, auth: "keep" });
     // Slow disks delay commits.
     vi.stubEnv("ETCDCTL_COMMAND_TIMEOUT", "30s");
     const up = await project.run(["up"]);

@@ -13,13 +13,13 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
   stopAfterFailure();
   useExistingVpc();
 
-  test("cdktf deploy: boots the member, and prints the commands that apply auth and verify", async () => {
+  test("cdktf deploy: boots the member, enables authentication, and prints the command that verifies", async () => {
     await terminal.succeeds("node main.js");
     const pkiInit = printed(/^npx cdktf-etcd pki init.*/m, await readFile("docs/own-stack.md", "utf8"));
     await terminal.succeeds(pkiInit);
     const screen = await endsHealthy(terminal, "demo", DEPLOY);
-    const roll = printed(/npx cdktf-etcd roll --stack [^`]+/, screen);
-    expect(await terminal.succeeds(`${roll} --yes`)).toContain("enabled authentication");
+    const status = "npx cdktf-etcd etcdctl --stack cdktf.out/stacks/platform auth status --command-timeout=1m";
+    expect(await terminal.succeeds(status)).toContain("Status: true");
     await terminal.succeeds(printed(/npx cdktf-etcd verify --stack [\w./]+/, screen));
   });
 

@@ -83,6 +83,14 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
     await endsHealthy(terminal, "shop", readme("cdktf-etcd verify"));
   });
 
+  test("grant: limits an application to its own keys, without a roll after the first deploy", async () => {
+    const etcdctl = "cdktf-etcd etcdctl --client batch --command-timeout=1m";
+    await terminal.succeeds("cdktf-etcd pki issue --client batch");
+    await terminal.succeeds("cdktf-etcd grant batch --prefix /batch/ --read --write --call-timeout 1m");
+    await terminal.succeeds(`${etcdctl} put /batch/a 1`);
+    expect(await terminal.fails(`${etcdctl} put /shop/a 1`)).toContain("permission denied");
+  });
+
   test("setup: restarts only the agent of Session Manager that IAM has refused", async () => {
     const starts: string[] = [];
     for (const machine of lab.machines) {

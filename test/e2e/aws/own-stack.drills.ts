@@ -44,7 +44,6 @@ async function writeApp(members = 3, more = ""): Promise<void> {
   const { name, etcd, aws } = labDefinition(lab.mirror);
   const props = {
     name,
-    auth: true,
     members,
     etcd,
     aws: { ...aws, region: undefined, alarms: { topicArn: TOPIC }, permissionsBoundary: boundaryArn() },
@@ -98,15 +97,28 @@ describe("own stack", IN_LAB, () => {
     await writeApp();
   }, STEP_MS);
 
-  test("cdktf deploy: ends with the verdict and the commands that apply auth and verify", async () => {
+  test("cdktf deploy: finishes a first deploy whose check has failed, and enables authentication", async () => {
     await run(`npx cdktf synth && npx cdktf-etcd pki init --stack ${FOLDER}`);
+    await run("mv pki/demo/clients/operator.key .");
+    expect((await shell(DEPLOY)).output).toContain("only the check is missing");
+    await run("mv operator.key pki/demo/clients");
+    // This writes keys, so only the exception for `grantClient` lets the cluster count as unused.
+    const isOpen = async () => (await shell(cli("verify --wait"))).output;
+    await expect.poll(isOpen, WAIT).toContain("authentication is not enabled");
+
     const deployed = await run(DEPLOY);
+    expect(deployed.output).toContain("enabled authentication");
     expect(lastScreen(deployed.output)).toContain("cluster demo on AWS is healthy");
-    const verify = printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed.output);
-    expect((await shell(verify)).output).toContain("authentication is not enabled");
-    const rolled = await run(`${printed(/npx cdktf-etcd roll --stack [^`]+/, deployed.output)} --yes`);
-    expect(rolled.output).toContain("enabled authentication");
-    await run(verify);
+    await run(printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed.output));
+  });
+
+  test("grantClient: the application can use its keys after the grant of docs/own-stack.md", async () => {
+    const put = (key: string): string => `${cli("etcdctl")} --client checkout put ${key} 1`;
+    expect((await shell(put("/checkout/a"))).output).toContain("permission denied");
+    const page = await readFile(join(__dirname, "../../../docs/own-stack.md"), "utf8");
+    await run(printed(/^npx cdktf-etcd grant .*/m, page));
+    await run(put("/checkout/a"));
+    expect((await shell(put("/other/a"))).output).toContain("permission denied");
   });
 
   test("addCloudInit: the file is on every machine, and in the user data that `render` prints", async () => {

@@ -5,7 +5,7 @@ import { join, relative } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { cdktfJson, DEPLOY_OPTIONS } from "../../support/aws/aws-project";
-import { APP, CDKTF, CLI } from "../../support/cli";
+import { APP, CDKTF, CLI, type CliResult } from "../../support/cli";
 import { TYPICAL } from "../../support/definitions";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { DEPLOY_TIMEOUT, expectBooted, Lab } from "../../support/lab/lab";
@@ -13,7 +13,7 @@ import { stopAfterFailure } from "../../support/stop-after-failure";
 import { succeeds } from "../../support/succeeds";
 import { temporaryFolder } from "../../support/temporary-folder";
 import { STEP_MS } from "../../support/timeouts";
-import { etcdctl, expectNoLoss, IN_LAB, instanceIds, startLoad } from "./support/shared-lab";
+import { etcdctl, expectNoLoss, IN_LAB, instanceIds, setKey, startLoad } from "./support/shared-lab";
 
 const WORKING_TREE = process.cwd();
 
@@ -35,15 +35,26 @@ async function checkOut(commit: string, folder: string): Promise<void> {
   await run("npm", ["ci", "--include=dev", "--prefer-offline", "--no-audit"], folder);
 }
 
-/** Runs `pki init` and `cdktf deploy` with the programs of a checkout. */
-async function deployWith(checkout: string, lab: Lab): Promise<string> {
-  const { project } = lab;
-  const inCheckout = (file: string): string => join(checkout, relative(WORKING_TREE, file));
-  const node = (...args: string[]) => project.start([process.execPath, ...args], DEPLOY_TIMEOUT).result;
+const inCheckout = (checkout: string, files: readonly string[]): string[] =>
+  files.map((file) => join(checkout, relative(WORKING_TREE, file)));
 
-  await project.write("cdktf.json", cdktfJson(project.folder, APP.map(inCheckout)));
-  await succeeds(node(...CLI.map(inCheckout), "pki", "init"));
-  return succeeds(lab.syncDuring(node(inCheckout(CDKTF), "deploy", ...DEPLOY_OPTIONS)));
+/** Runs a program of a checkout in the lab's project. */
+function runWith(
+  checkout: string,
+  lab: Lab,
+  program: readonly string[],
+  ...args: string[]
+): Promise<CliResult> {
+  const words = [process.execPath, ...inCheckout(checkout, program), ...args];
+  return lab.syncDuring(lab.project.start(words, DEPLOY_TIMEOUT).result);
+}
+
+/** Runs `pki init` and `cdktf deploy` with the programs of a checkout. */
+async function deployWith(checkout: string, lab: Lab): Promise<CliResult> {
+  const { project } = lab;
+  await project.write("cdktf.json", cdktfJson(project.folder, inCheckout(checkout, APP)));
+  await succeeds(runWith(checkout, lab, CLI, "pki", "init"));
+  return runWith(checkout, lab, [CDKTF], "deploy", ...DEPLOY_OPTIONS);
 }
 
 /** Identifies the running etcd of each machine. systemd assigns a new ID at each start. */
@@ -52,7 +63,7 @@ function invocationIds({ machines }: Lab): Promise<string[]> {
   return Promise.all(machines.map((machine) => (machine.isOn ? machine.run(show) : Promise.resolve("off"))));
 }
 
-describe("after an update of this package", IN_LAB, () => {
+describe.each([undefined, true])("after an update of this package, with auth %s", IN_LAB, (auth) => {
   stopAfterFailure();
 
   let lab: Lab;
@@ -63,8 +74,10 @@ describe("after an update of this package", IN_LAB, () => {
     console.log(`deploying with ${commit}`);
     await checkOut(commit, release);
 
-    lab = await Lab.create({ base: TYPICAL });
-    await deployWith(release, lab);
+    lab = await Lab.create({ base: { ...TYPICAL, auth } });
+    await succeeds(deployWith(release, lab));
+    // In some releases, only this applies `auth`.
+    await succeeds(runWith(release, lab, CLI, "roll", "--yes"));
   }, STEP_MS);
   afterAll(async () => {
     await lab?.dispose();
@@ -75,7 +88,12 @@ describe("after an update of this package", IN_LAB, () => {
     const load = await startLoad(lab);
     const before = await invocationIds(lab);
     try {
-      expect(await deployWith(WORKING_TREE, lab)).toContain("Apply complete");
+      if ((await etcdctl(lab, "auth status")).includes("Status: false")) {
+        // The changelog has this step.
+        expect((await deployWith(WORKING_TREE, lab)).output).toContain("✗ authentication setting");
+        await setKey(lab, ["auth"], false);
+      }
+      expect(await succeeds(deployWith(WORKING_TREE, lab))).toContain("Apply complete");
     } finally {
       // A stopped member is the likely cause if the deploy has failed.
       expect(await invocationIds(lab), "the deploy has stopped a member").toEqual(before);

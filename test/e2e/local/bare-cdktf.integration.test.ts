@@ -59,6 +59,7 @@ describe("cdktf", { timeout: SLOW_MS }, () => {
     });
     expect(terminal.output()).toContain("deployed with 0");
     expect(terminal.output()).toContain("created 12 certificates in pki/bare.local");
+    expect(terminal.output()).toContain("enabled authentication");
     expect(terminal.output()).toContain("cluster bare on this machine is healthy");
 
     const shell = Number(/shell (\d+)/.exec(terminal.output())?.[1]);
@@ -100,7 +101,10 @@ describe("cdktf", { timeout: SLOW_MS }, () => {
     expect(again.output).toContain("No changes.");
   });
 
-  test("deploy: only warns about a new auth: true, and names roll, which applies it", async () => {
+  test("deploy: only warns about auth: true in a cluster in use, and names roll, which applies it", async () => {
+    await project.define({ auth: false });
+    await project.succeeds("up", "--yes");
+    await project.succeeds("etcdctl", "put", "/app/colour", "green");
     await project.define({ auth: true });
     const { code, output } = await project.cdktf(["deploy", "--auto-approve"]);
     expect(code, output).toBe(0);

@@ -2,6 +2,7 @@
 import { expect } from "vitest";
 import { TRAITS } from "../../../lib/cluster/traits";
 import type { Testbed } from "../../support/testbed";
+import { WAIT } from "../../support/timeouts";
 import type { Scenario } from "./scenario";
 
 const run = async (bed: Testbed, line: string): Promise<string> =>
@@ -10,11 +11,120 @@ const isEnabled = async (bed: Testbed): Promise<boolean> =>
   (await bed.etcdctl("auth status")).includes("Status: true");
 const withoutYes = (bed: Testbed): string[] => bed.up.filter((word) => word !== "--yes");
 
+/** The failure of the check for an open cluster whose definition does not set `auth`. */
+const IS_OPEN = /✗ authentication setting[^]*grant[^]*auth:\s+true[^]*auth:\s+false/;
+
+/** A definition without `auth`, and a first deploy. */
+const BY_DEFAULT: readonly Scenario[] = [
+  {
+    title:
+      "auth: an application reaches only its own keys, even if its certificate is older than the cluster",
+    on: { local: "integration" },
+    from: { members: ["a"] },
+    isNew: true,
+    async run(bed) {
+      await run(bed, "pki init");
+      await run(bed, "pki issue --client batch");
+      await bed.succeeds(withoutYes(bed));
+      await run(bed, "grant batch --prefix /batch/ --read --write");
+
+      await run(bed, "etcdctl --client batch put /batch/a 1");
+      for (const line of ["put /shop/a 1", "snapshot save stolen.db", "user grant-role batch root"]) {
+        expect(await bed.fails(`etcdctl --client batch ${line}`.split(" "))).toContain("permission denied");
+      }
+    },
+  },
+  ...(
+    [
+      [undefined, /: started/, "integration"],
+      [true, /granted the role root/, "integration"],
+      [undefined, /granted the role root/, "drills"],
+      [true, /: started/, "drills"],
+    ] as const
+  ).map(([auth, moment, tier]): Scenario => ({
+    title: `auth ${auth ?? "not set"}: up finishes a first run that was killed at ${moment}, without a question`,
+    on: { local: tier },
+    from: { members: ["a"], auth },
+    isNew: true,
+    async run(bed) {
+      await bed.interrupt(withoutYes(bed), "SIGKILL", moment);
+      await expect.poll(async () => (await bed.run(["status"])).code, WAIT).toBe(0);
+      expect(await bed.fails(["verify"])).toMatch(/authentication is not enabled/);
+      expect(await isEnabled(bed)).toBe(false);
+
+      // Without a quorum, the plan cannot read the users.
+      if (tier === "drills") await run(bed, "down");
+      await bed.succeeds(withoutYes(bed));
+      expect(await isEnabled(bed)).toBe(true);
+    },
+  })),
+  {
+    title: "auth not set: a key, a user, a password or a certificate each keeps up from enabling it",
+    on: { local: "drills" },
+    from: { members: ["a"], auth: false },
+    isNew: true,
+    async run(bed) {
+      await bed.succeeds(bed.up);
+      await bed.edit({ auth: undefined });
+      const signsOfUse = [
+        ["etcdctl put /cdktf-etcd/verify0 1", "etcdctl del /cdktf-etcd/verify0"],
+        ["etcdctl user add shop --no-password", "etcdctl user delete shop"],
+        ["etcdctl user add root:secret", "etcdctl user delete root"],
+        ["touch pki/e2e.local/clients/shop.key", "rm pki/e2e.local/clients/shop.key"],
+      ] as const;
+      for (const [use, undo] of signsOfUse) {
+        await bed.shell(use);
+        expect(await bed.fails(bed.up), use).toMatch(IS_OPEN);
+        await bed.shell(undo);
+      }
+
+      // A killed `verify` leaves such a key.
+      await bed.etcdctl("put /cdktf-etcd/verify/left 1");
+      expect((await bed.plan()).work).toEqual(["enable authentication"]);
+      await bed.succeeds(withoutYes(bed));
+      expect(await isEnabled(bed)).toBe(true);
+    },
+  },
+  {
+    title: "auth not set: commands do their work in an open cluster, lock nobody out, and fail at the check",
+    on: { local: "integration", ssh: ["one member", 7] },
+    from: { members: ["a"], auth: false },
+    async run(bed) {
+      const write = "etcdctl --client web put /web/a 1";
+      await bed.stopWriting();
+      await run(bed, "pki issue --client web");
+      await bed.edit({ auth: undefined });
+
+      await bed.driver.damage("a", "true");
+      expect(await bed.fails(bed.up)).toMatch(IS_OPEN);
+      await run(bed, write);
+      await run(bed, "backup take --call-timeout 60s");
+      expect(await bed.fails(["restore", "--yes"])).toMatch(/restored cluster[^]*auth: true/);
+      await run(bed, write);
+
+      expect(await run(bed, "pki rotate-ca --yes --allow-downtime")).toContain("step 1 of 3 is done");
+      expect(await run(bed, "pki rotate-ca --yes --allow-downtime")).toContain("step 2 of 3 is done");
+      await run(bed, write);
+
+      // The advice has two ways out.
+      expect(await bed.fails(["verify"])).toMatch(IS_OPEN);
+      await bed.edit({ auth: false });
+      await run(bed, "verify --checks auth-setting --strict");
+      await run(bed, "grant web --prefix /web/ --read --write");
+      await bed.edit({ auth: true });
+      await bed.succeeds(bed.up);
+      await run(bed, write);
+      expect(await isEnabled(bed)).toBe(true);
+    },
+  },
+];
+
 export const AUTHENTICATION: readonly Scenario[] = [
+  ...BY_DEFAULT,
   {
     title: "auth: a new cluster has authentication, and a gateway without permissions",
     on: { local: "drills", ssh: ["three members", 1] },
-    from: { members: ["a", "b", "c"], auth: true },
+    from: { members: ["a", "b", "c"] },
     isNew: true,
     async run(bed) {
       expect(await bed.converges()).toContain("enabled authentication");
@@ -31,17 +141,22 @@ export const AUTHENTICATION: readonly Scenario[] = [
       if (members.length === 0) return;
 
       // Members also need their users if authentication was enabled by hand.
-      await bed.edit({ auth: undefined });
+      await bed.edit({ auth: "keep" });
       await bed.etcdctl(`user delete ${driver.nameOf("a")}`);
+      await run(bed, "backup take --call-timeout 60s");
       expect(await run(bed, "verify --checks full-access")).toMatch(/no member user[^]*Run `cdktf-etcd up/);
       await bed.succeeds(bed.up);
+      expect(await bed.etcdctl(`user get ${driver.nameOf("a")}`)).toContain("Roles: root");
+
+      await bed.edit({ auth: undefined });
+      await run(bed, "restore --yes");
       expect(await bed.etcdctl(`user get ${driver.nameOf("a")}`)).toContain("Roles: root");
     },
   },
   {
     title: "auth: asks on a running cluster, refuses an application's user, and is on after a restore",
     on: { local: "integration", ssh: ["one member", 6] },
-    from: { members: ["a"] },
+    from: { members: ["a"], auth: false },
     async run(bed) {
       await run(bed, "pki issue --client shop");
       await run(bed, "pki issue --client patroni --no-common-name");
@@ -76,7 +191,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   {
     title: "auth: a restore that was killed continues, and names a user that was created meanwhile",
     on: { local: "drills" },
-    from: { members: ["a"] },
+    from: { members: ["a"], auth: false },
     async run(bed) {
       await bed.stopWriting();
       await run(bed, "backup take --call-timeout 60s");
@@ -90,7 +205,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   {
     title: "auth: a restore finishes and then fails if a client got the role root meanwhile",
     on: { local: "drills" },
-    from: { members: ["a"] },
+    from: { members: ["a"], auth: false },
     async run(bed) {
       await bed.stopWriting();
       await run(bed, "grant shop --prefix /shop/ --read");
@@ -113,7 +228,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   {
     title: "auth: shows a user that was created after the plan",
     on: { local: "drills" },
-    from: { members: ["a", "b", "c"] },
+    from: { members: ["a", "b", "c"], auth: false },
     async run(bed) {
       await bed.edit({ auth: true });
       // Where the target asks, `during` holds the command at its question.
@@ -125,7 +240,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   {
     title: "auth: after the loss of pki/, a member's certificate is enough to replace the CAs",
     on: { local: "drills" },
-    from: { members: ["a", "b", "c"] },
+    from: { members: ["a", "b", "c"], auth: false },
     async run(bed) {
       await bed.stopWriting();
       await bed.edit({ auth: true });
@@ -142,16 +257,19 @@ export const AUTHENTICATION: readonly Scenario[] = [
     },
   },
   {
-    title: "auth: continues after a kill, stays on without the line, and is turned off after a question",
+    title:
+      "auth: continues after a kill, stays on with keep or without the line, and is turned off after a question",
     on: { local: "drills" },
-    from: { members: ["a"] },
+    from: { members: ["a"], auth: false },
     async run(bed) {
       await bed.edit({ auth: true });
       await bed.interrupt(bed.up, "SIGKILL", /granted the role root/);
       expect(await isEnabled(bed)).toBe(false);
       await bed.succeeds(bed.up);
-      await bed.undo();
-      await bed.succeeds(bed.up);
+      for (const auth of ["keep", undefined] as const) {
+        await bed.edit({ auth });
+        await bed.succeeds(bed.up);
+      }
       await bed.edit({ auth: false });
       expect(await bed.refuses(withoutYes(bed))).toMatch(/disable authentication[^]*cannot ask/);
       expect(await isEnabled(bed)).toBe(true);

@@ -140,7 +140,11 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
     await old(`put leased yes --lease ${lease}`);
     await old("put colour green");
     await old("set /v2-key value", 2);
-    await lab.define({ tls: false, settings: { enableGrpcGateway: true, autoCompactionRetention: 0 } });
+    await lab.define({
+      tls: false,
+      auth: "keep",
+      settings: { enableGrpcGateway: true, autoCompactionRetention: 0 },
+    });
     for (const command of [UP, RESTORE]) {
       const output = await refuses(lab, command);
       for (const problem of ["another etcd is installed", "port 2379 is in use by etcd"])
@@ -207,7 +211,9 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
 
     test("verify: advises the backup before the edit that turns TLS on", async () => {
       const output = (await lab.succeeds("verify")).replace(/\s+/g, " ");
-      expect(output).toMatch(/stop the clients.*backup take.*remove tls: false.*restore --from NAME/);
+      expect(output).toMatch(
+        /stop the clients.*backup take.*replace tls: false with auth: true.*restore --from NAME/,
+      );
     });
 
     test.each([
@@ -215,19 +221,24 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       ["off", undefined, false],
     ] as const)("up: its advice turns TLS %s, and keeps every acknowledged write", async (_, before, tls) => {
       const load = await startLoad(before !== false);
-      await lab.define({ tls });
+      await lab.define({ tls, auth: "keep" });
       expect(await refuses(lab, UP)).toMatch(
         /\n +undo the edit\n.*stop the clients.*backup take.*repeat the edit.*restore --from NAME/,
       );
 
       await lab.define({ tls: before });
+      if (tls === false) {
+        await lab.define({ auth: false });
+        expect(await up(lab)).toContain("disabled authentication");
+      }
       await load.acknowledgedAfter(Date.now(), 3);
       await load.stop();
       const [, name = ""] = /saved (\S+)/.exec(await lab.succeeds("backup", "take"))!;
       // A user who follows the advice of `verify` has no certificates yet.
       if (before === false) await lab.shell("rm -rf pki");
-      await lab.define({ tls });
+      await lab.define({ tls, auth: tls !== false });
       await lab.succeeds(...RESTORE, "--from", name);
+      expect(await etcdctl(lab, "auth", "status")).toContain(`Status: ${tls !== false}`);
 
       await expectWrites(load);
       expect(await up(lab)).toContain("no changes");
@@ -246,7 +257,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
     });
 
     test("with TLS and authentication: keeps the keys and the users", async () => {
-      await lab.define({ tls: undefined });
+      await lab.define({ tls: undefined, auth: "keep" });
       await lab.shell("rm -r pki");
       await lab.succeeds("pki", "init");
       for (const user of ["root", "operator"]) {
@@ -277,6 +288,7 @@ describe("the package etcd-server", OPTIONS, () => {
     await lab.on("etcd01", "dpkg -i ~admin/*.deb; systemctl enable --now etcd");
     await old("put colour green");
     expect(await refuses(lab, UP, ["etcd01"])).toMatch(problemRow("etcd01", `etcd-server.*${TITLE}`));
+    await lab.define({ auth: "keep" });
     await lab.succeeds("pki", "init");
     // The first command fails, because the v2 API is off.
     expect(await follow(`! ${REHEARSE}`)).toContain("response is invalid json");

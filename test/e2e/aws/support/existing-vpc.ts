@@ -27,7 +27,7 @@ interface Edit {
 export async function writeApp({ id = "etcd", aws, team = "platform" }: Edit): Promise<void> {
   const base = { ...labDefinition(lab.mirror), target: undefined };
   const defaults = { region: undefined, sessionManager: undefined };
-  const props = { ...base, members: 1, auth: true, aws: { ...base.aws, ...defaults, ...account, ...aws } };
+  const props = { ...base, members: 1, aws: { ...base.aws, ...defaults, ...account, ...aws } };
   await lab.project.write(
     "main.js",
     `const { AwsProvider } = require("@cdktf/provider-aws/lib/provider");
