@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { dataPaths, MACHINE } from "../../lib/rendering/machine-layout";
 import { renderTemplate } from "../../lib/rendering/template";
-import { isRoot, OPEN_ACL, PrivateMachine } from "../support/private-machine";
+import { ETCD_UID, isRoot, OPEN_ACL, PrivateMachine } from "../support/private-machine";
 import { traceTo, unsyncedFiles } from "./support/sync-trace";
 
 const { mountPoint } = MACHINE;
@@ -146,6 +146,26 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
       ln -s '../old keys/a.key' live/a.key; chgrp etcd shared; setpriv() { false; }
       closed_folders /etc/etcd/{live,shared,missing}/a.key`);
     expect(output).toBe("tag closedFolders 750 /etc/etcd/live\n750 /etc/etcd/old keys\0");
+  });
+
+  // The `test` of uutils, which Ubuntu 26.04 has, ignores supplementary groups and ACLs.
+  test("closed_folders: accepts a supplementary group and an ACL, without the program `test`", async () => {
+    await machine.install("/usr/local/bin/test", "#!/bin/sh\nexit 1");
+    const output = await run(`echo keys:x:4243:etcd >>/etc/group; mkdir /etc/etcd; cd /etc/etcd
+      mkdir -m 0710 by-group by-acl closed; chgrp keys by-group; setfacl --modify user:etcd:x by-acl
+      closed_folders /etc/etcd/{by-group,by-acl,closed}/a.key`);
+    expect(output).toBe("tag closedFolders 710 /etc/etcd/closed\0");
+  });
+
+  test.each([
+    ["keeps the user's primary group if it lists the user", "etcd", "etcd", "4243 4242"],
+    ["finds the groups of a user that is given by its ID", ETCD_UID, "etcd", "4243 4242"],
+    ["drops a primary group that the unit replaces", "etcd", "", "4243"],
+  ])("read_ids: %s", async (_, user, listed, groups) => {
+    const output = await run(`sed -i '/^etcd:/s/$/${listed}/' /etc/group; echo other:x:4243: >>/etc/group
+      unit_property() { case $1 in User) echo ${user} ;; Group) echo other ;; esac; }
+      as_etcd id -G`);
+    expect(output).toBe(groups);
   });
 
   test("protect_config: fails if only a wider ACL mask would let etcd in", async () => {
