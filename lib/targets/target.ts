@@ -154,6 +154,7 @@ export interface Deployment {
    * Returns an object that installs renewed certificates on the members; undefined on AWS, where a deploy does that.
    *
    * @throws {UsageError} on the SSH target, if `pki/` has different CAs from the members, or older certificates
+   * @throws {ExternalError} on the SSH target, if users other than root can write to a member's `/etc/etcd`
    */
   certificates(): MemberCertificates | undefined;
 }

@@ -12,6 +12,7 @@ const VALUES = {
   packageFolder: mountPoint,
   holdSeconds: 1,
   lockedExitCode: 75,
+  openConfigError: "'open folder'",
   tag: "tag",
 };
 const STORE = "echo secret | gzip | store_backup /var/lib/backups a.db.gz 30 true";
@@ -168,17 +169,26 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
     expect(output).toBe(groups);
   });
 
-  test("protect_config: fails if only a wider ACL mask would let etcd in", async () => {
-    const output = await run(`install -d -o etcd -g etcd -m 750 /etc/etcd
-      setfacl --modify user:1234:rx /etc/etcd; chmod 700 /etc/etcd
-      set +e; (set -e; protect_config) 2>&1; stat -c ' %U %a' /etc/etcd`);
-    expect(output).toMatch(/its ACL .* would keep etcd out[^]* etcd 700$/);
+  test.each([
+    ["belongs to etcd", "install -d -o etcd -m 700 /etc/etcd"],
+    ["its group can write to", "install -d -g etcd -m 770 /etc/etcd"],
+    ["an ACL opens", "mkdir /etc/etcd; setfacl --modify user:1234:rwx /etc/etcd"],
+    ["is a link to one of etcd's", "install -d -o etcd /var/lib/conf; ln -s /var/lib/conf /etc/etcd"],
+  ])("put and put_tls: refuse a folder that %s, and do not change it", async (_, create) => {
+    const output = await run(`${create}; set +e
+      describe() { stat -Lc '%U:%G %a' /etc/etcd; ls -A /etc/etcd/; }
+      before=$(describe)
+      (set -e; put /etc/etcd/a.env 0644 text) 2>&1
+      (set -e; put_tls a.key text) 2>&1
+      [ "$(describe)" = "$before" ]`);
+    expect(output).toBe("open folder\nopen folder");
   });
 
-  test("protect_config: follows a link to a folder whose parent only etcd can enter", async () => {
-    const output = await run(`install -d -o etcd -m 700 /var/lib/own; install -d -o etcd /var/lib/own/conf
-      ln -s /var/lib/own/conf /etc/etcd; protect_config; stat -Lc '%U:%G %a' /etc/etcd`);
-    expect(output).toBe("root:root 755");
+  // The refusal would keep the user from removing a machine whose disk has failed.
+  test("inspect: does not report an open /etc/etcd on a read-only disk, where nobody can change it", async () => {
+    const open = "install -d -o etcd /etc/etcd";
+    expect(await run(`${open}; inspect`)).toContain("tag openConfig");
+    expect(await run("mount -o remount,bind,ro /etc; inspect")).not.toContain("tag openConfig");
   });
 
   // The preflight would take a member in a crash loop for another program, and refuse to repair it.

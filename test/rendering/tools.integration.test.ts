@@ -83,6 +83,7 @@ test("scripts of the ssh target: have no unexplained shellcheck warnings", FIRST
     packageFolder: mountPoint,
     holdSeconds: 1,
     lockedExitCode: 75,
+    openConfigError: "'open folder'",
     tag: "tag",
   };
   const [functions, checkData] = [join(folder, "ssh-functions"), join(folder, "etcd-check-data")];

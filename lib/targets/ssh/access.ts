@@ -12,8 +12,8 @@ export interface Access {
   readonly startProblem: string | undefined;
   /** Remote commands that repair the owners and modes of our own files. They are safe while etcd runs. */
   readonly repairs: readonly Call[];
-  /** Whether others can write to `/etc/etcd`, or have left links there that root would follow. */
-  readonly isConfigUnprotected: boolean;
+  /** Whether `/etc/etcd` has links that root would follow at the next start of etcd. */
+  readonly hasLinkedMarkers: boolean;
   /** Whether etcd runs with a group ID that the group etcd no longer has. */
   readonly hasOldGroup: boolean;
   /** Why the rest of the repair needs a restart; undefined if it does not. */
@@ -37,14 +37,14 @@ const NO_ACCOUNT = "the user or group etcd does not exist";
 export function parseAccess(facts: Facts, dataFolder: string): Access {
   const { runningGroup = "", group, missingAccount, missingMount = "" } = facts;
   const hasOldGroup = runningGroup !== "" && runningGroup !== group;
-  const isConfigUnprotected = facts["unprotectedConfig"] !== undefined;
+  const hasLinkedMarkers = Boolean(facts["linkedMarkers"]);
   const files = ownFiles(facts);
   const keys = files.filter(({ path }) => path.startsWith(`${MACHINE.tlsFolder}/`));
   const wrong = files.filter((file) => !keys.includes(file) && needsRepair(file, facts));
 
   const repairs = wrong.map(({ path }): Call => ["repair_file", path, modeOf(path).toString(8)]);
   if (missingAccount !== undefined) repairs.unshift(["create_user"]);
-  if (isConfigUnprotected) repairs.unshift(["protect_config"]);
+  if (hasLinkedMarkers) repairs.unshift(["protect_config"]);
   // This writes all keys again, for the group of the running etcd.
   if (keys.some((key) => isWrongKey(key, facts, hasOldGroup))) repairs.push(["put_tls"]);
 
@@ -56,7 +56,7 @@ export function parseAccess(facts: Facts, dataFolder: string): Access {
   return {
     startProblem: blocker?.message ?? startProblem,
     repairs,
-    isConfigUnprotected,
+    hasLinkedMarkers,
     hasOldGroup,
     restartReason: restartReasonOf(facts, hasOldGroup),
     blocker,
@@ -66,7 +66,7 @@ export function parseAccess(facts: Facts, dataFolder: string): Access {
 /** Names what the repairs change, e.g. `the owners and modes of /usr/local/bin/etcd`. */
 export function describeRepairs({ repairs }: Access): string {
   const paths = repairs.flatMap(([name, path]) => {
-    if (name === "protect_config") return "/etc/etcd";
+    if (name === "protect_config") return "/etc/etcd/*";
     if (name === "put_tls") return `${MACHINE.tlsFolder}/*`;
     return name === "repair_file" ? String(path) : [];
   });

@@ -6,6 +6,7 @@ import { failureTolerance } from "../../cluster/cluster";
 import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError, type Diagnostic } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
 import { UPDATE_PKI } from "../../pki/advice";
 import { PLANES } from "../../pki/plan";
@@ -15,6 +16,7 @@ import { validFrom, expiresAt, expiresSoon, lifetimeOf, namesOf } from "../../x5
 import { isPemFile, readPemFile, tlsProblems } from "../../x509/files";
 import { certificatesIn } from "../../x509/pem";
 import type { MemberCertificates, OpenOptions } from "../target";
+import { OPEN_CONFIG } from "./config-folder";
 import type { Fleet } from "./fleet";
 import type { Host } from "./host";
 import { hasFile, wantedTrust } from "./installation";
@@ -123,6 +125,7 @@ export const installPairs = (host: Host, pairs: readonly Pair[]): Promise<unknow
  * Returns the deployed members' names, and a function that installs their renewed certificates over SSH.
  *
  * @throws {UsageError} if the local `pki/` folder is outdated
+ * @throws {ExternalError} if users other than root can write to `/etc/etcd` on a member's machine
  */
 export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progress): MemberCertificates {
   checkPki(fleet, options, io, quotedCommand("up"));
@@ -131,6 +134,11 @@ export function memberCertificates(fleet: Fleet, options: OpenOptions, io: Progr
     const host = fleet.hosts.find(({ machine }) => machine.address === address);
     return host !== undefined && fleet.isRecordedMember(host) ? { name, host } : [];
   });
+
+  const open = members.filter(({ host }) => fleet.withOpenConfig.includes(host)).map(({ name }) => name);
+  if (open.length > 0) {
+    throw new ExternalError(`${OPEN_CONFIG.message} on ${joinAnd(open)}`, { remedy: OPEN_CONFIG.remedy });
+  }
 
   return {
     members: members.map(({ name }) => name),

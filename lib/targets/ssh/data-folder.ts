@@ -59,6 +59,9 @@ export function* dataFolderProblems(
   // Even for a running member, this is not just a warning: it would not start again.
   for (const line of lines(closedFolders)) {
     const [, mode = "", folder = ""] = /^(\d+) (.*)/.exec(line) ?? [];
+    // The command that gives this folder to root also lets etcd enter it.
+    if (folder === "/etc/etcd" && fleet.withOpenConfig.includes(host)) continue;
+
     // If the user etcd owns the folder, only the owner's permissions apply.
     const who = (parseInt(mode, 8) & constants.S_IXUSR) === 0 ? "a" : "go";
     yield {

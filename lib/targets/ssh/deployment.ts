@@ -126,9 +126,9 @@ export class SshDeployment implements Deployment {
     const updates = this.describeUpdates(steps, waiting, planned);
     const forcing = this.withForcingLine;
     const repairable = fleet.wanted.filter((host) => {
-      const { isRunning, isConfigUnprotected, repairs } = fleet.installedOn(host);
+      const { isRunning, hasLinkedMarkers, repairs } = fleet.installedOn(host);
       // Otherwise, stopped members are repaired when they start.
-      return isConfigUnprotected || (isRunning && repairs.length > 0);
+      return hasLinkedMarkers || (isRunning && repairs.length > 0);
     });
     const repairs = [
       ...forcing.map(({ label }) => `${label}: delete ${FORCING_LINE}, without a restart`),
@@ -166,9 +166,6 @@ export class SshDeployment implements Deployment {
   }
 
   private async repairFiles(host: Host): Promise<void> {
-    // Until /etc/etcd belongs to root, others can replace its files, so the repairs of the plan may be outdated.
-    await host.change(["protect_config"]);
-    await this.fleet.inspect([host]);
     await host.change(...this.fleet.installedOn(host).repairs);
     this.io.onLine(`${host.label}: repaired its files`);
     await this.fleet.inspect([host]);

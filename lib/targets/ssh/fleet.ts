@@ -113,6 +113,13 @@ export class Fleet {
       .flatMap((host) => this.blockerOn(host) ?? []);
   }
 
+  /** The wanted machines, and the cluster's former ones, on which users other than root can write to `/etc/etcd`. */
+  get withOpenConfig(): Host[] {
+    return this.hosts
+      .filter((host) => this.wanted.includes(host) || this.isOwn(host))
+      .filter((host) => this.facts.get(host)?.["openConfig"] !== undefined);
+  }
+
   /** Returns the repair that only the user can do on a machine, even on one that leaves; undefined if there is none. */
   blockerOn(host: Host): BlockedMember | undefined {
     const { blocker } = this.installedOn(host);

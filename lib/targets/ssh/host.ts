@@ -11,6 +11,7 @@ import { singleQuoted } from "../../common/messages";
 import { dataPaths } from "../../rendering/machine-layout";
 import { renderTemplate } from "../../rendering/template";
 import type { TunnelFailure } from "../../verification/options";
+import { OPEN_CONFIG } from "./config-folder";
 import { CONNECTION_LOST, untilPrinted, type SshConnection } from "./connection";
 import { reportLongWait } from "./long-wait";
 
@@ -26,7 +27,6 @@ type MachineFunction =
   | "inspect"
   | "inspect_keys"
   | "install_binaries"
-  | "keep_config_access"
   | "listen"
   | "listeners"
   | "lock"
@@ -265,6 +265,7 @@ export class Host {
       packageFolder: DEFAULT_DATA_DIR,
       holdSeconds: HOLD_SECONDS,
       lockedExitCode: LOCKED,
+      openConfigError: singleQuoted(`${OPEN_CONFIG.message}; ${OPEN_CONFIG.remedy}`),
       tag: TAG,
     };
     const functions =

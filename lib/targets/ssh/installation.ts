@@ -231,8 +231,6 @@ export class Installation {
       ...this.enable(),
       // This needs the unit's user, which systemd knows only after `enable` has reloaded the unit.
       ["repair_data"],
-      // `protect_config` may have given the folder to the earlier group.
-      ...(installed.hasOldGroup ? [["keep_config_access"] as const] : []),
     ];
   }
 

@@ -250,9 +250,10 @@ export class SshMachines implements Machines {
     onLine(kind === "restart" ? `${name}: restarting` : `${name}: starting`);
     const install = this.installations.get(host)?.install(installed, existingCluster) ?? [];
     const skipCheck: Call[] = withAllOthers || isProvenSound ? [["skip_corrupt_check"]] : [];
-    const checkRoom: Call[] = kind === "restart" ? [["require_room_to_restart"]] : [];
+    // If these failed after the stop, the member would stay stopped.
+    const checks: Call[] = kind === "restart" ? [["protect_config"], ["require_room_to_restart"]] : [];
     // This is one call, so that a lost connection does not leave the member stopped.
-    let result = await this.changeMember(host, ...checkRoom, ["stop_etcd"], ...install, ...skipCheck, start);
+    let result = await this.changeMember(host, ...checks, ["stop_etcd"], ...install, ...skipCheck, start);
 
     const attempts = kind === "add" ? JOIN_ATTEMPTS : 1;
     for (let attempt = 1; attempt < attempts && result["status"] === "1"; attempt += 1) {

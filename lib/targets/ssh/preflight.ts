@@ -8,6 +8,7 @@ import { ExternalError } from "../../common/errors";
 import { counted, DELETE_OLD_DATA, joinAnd } from "../../common/messages";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { MACHINE } from "../../rendering/machine-layout";
+import { OPEN_CONFIG } from "./config-folder";
 import { conflicts } from "./conflicts";
 import { dataFolderProblems } from "./data-folder";
 import type { Fleet } from "./fleet";
@@ -62,7 +63,7 @@ export async function preflight(
   onLine: (line: string) => void,
   isDryRun = false,
 ): Promise<Map<Host, Architecture>> {
-  const { cluster, wanted } = fleet;
+  const { cluster, hosts, wanted } = fleet;
   const usable = wanted.filter(({ failure }) => failure === undefined);
   // Without its disk, a machine gets no member, and must not keep the others from starting.
   const hasDisk = (host: Host): boolean => fleet.installedOn(host).missingMount === undefined;
@@ -74,9 +75,10 @@ export async function preflight(
     ...surveys
       .filter(({ host }) => hasDisk(host))
       .flatMap((survey) => hostProblems(fleet, survey, isNew(survey.host), isDryRun)),
+    ...fleet.withOpenConfig.map((host): HostProblem => ({ host, ...OPEN_CONFIG })),
     ...clockProblems(surveys).map((problem) => ({ ...problem, isWarning: !isNew(problem.host) })),
     ...(await firewallProblems(surveys, isNew, cluster.ports.peer)),
-  ].sort((a, b) => wanted.indexOf(a.host) - wanted.indexOf(b.host));
+  ].sort((a, b) => hosts.indexOf(a.host) - hosts.indexOf(b.host));
 
   const count = problems.filter(({ isWarning }) => isWarning !== true).length;
   if (count > 0) {

@@ -104,8 +104,6 @@ export class SshRestore implements RestoreMachines {
 
   async start({ token }: Restore, timeoutMs: number): Promise<void> {
     const { machines, fleet, io } = this;
-    // Until `prepare` gave /etc/etcd to root, others may have replaced files there.
-    await fleet.inspect(fleet.wanted);
     await machines.stageEtcd();
 
     // No member starts before all have the new data.

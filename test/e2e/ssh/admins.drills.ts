@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
-  answerPrompt,
   etcdctl,
   expectRolled,
   fails,
@@ -16,7 +15,7 @@ import {
   UP,
 } from "../../support/lab/ssh/expectations";
 import { noexec } from "../../support/lab/ssh/faults";
-import { CLI, CLUSTER_NAME, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
@@ -26,7 +25,6 @@ const ROLL = ["roll", "--all", "--yes", "--timeout", TIMEOUT];
 const NEW_IDS = String.raw`sed -i -E "s/^etcd:x:[0-9]+:[0-9]+:/etcd:x:$1:$1:/" /etc/passwd
   sed -i -E "s/^etcd:x:[0-9]+:/etcd:x:$1:/" /etc/group`;
 
-const FOLDER_MODE = "stat -c '%a %U:%G' /etc/etcd";
 /** Replaces our files with links to a file and a folder of root. */
 const SWAP = `for file in etcd.env release started data-mount data-mount.new; do ln -sf /root/keys/key $file; done
   ln -sfT /root/keys tls; ln -s /root/keys etcd.env.new`;
@@ -46,6 +44,12 @@ const colour = async (): Promise<string> =>
 async function expectRepaired(): Promise<void> {
   expect(await readiness(lab)).toMatch(/^passed(\n\w+ would start again){3}$/);
   expect(await up(lab)).toContain("no changes");
+}
+
+/** Runs the command with which `up` refuses an /etc/etcd that others can write to. */
+async function giveFolderToRoot(machines: readonly string[]): Promise<void> {
+  const command = sudoCommands(await fails(lab, ...UP))[0]!;
+  for (const name of machines) await lab.on(name, command);
 }
 
 describe("owners and modes", OPTIONS, () => {
@@ -123,16 +127,15 @@ describe("owners and modes", OPTIONS, () => {
     await expectRepaired();
   });
 
-  test("up: gives /etc/etcd to root without a restart, and opens nothing to others", async () => {
+  test("up: takes back only our files in /etc/etcd, without a restart", async () => {
     await onAll("install -d /etc/etcd/mine; touch /etc/etcd/mine/key; chown -R etcd:etcd /etc/etcd");
-    await lab.on("etcd02", "chgrp root /etc/etcd; chmod 700 /etc/etcd");
-    await lab.on("etcd03", "chmod 770 /etc/etcd");
     const before = await processes();
 
-    expect(await underLoad(lab, () => up(lab))).toContain(
-      "etcd01: repair the owners and modes of /etc/etcd, ",
-    );
-    expect(await onAll(FOLDER_MODE)).toEqual(["755 root:etcd", "750 root:etcd", "750 root:etcd"]);
+    const output = await underLoad(lab, async () => {
+      await giveFolderToRoot(THREE);
+      return up(lab);
+    });
+    expect(output).toContain("etcd01: repair the owners and modes of /etc/etcd/");
     for (const owned of await onAll("find /etc/etcd ! -type l -user etcd")) {
       expect(owned).toBe("/etc/etcd/mine\n/etc/etcd/mine/key");
     }
@@ -141,43 +144,37 @@ describe("owners and modes", OPTIONS, () => {
   });
 
   test.each([
-    ["up", "yes"],
-    ["restore", CLUSTER_NAME],
-  ])(
-    "%s: follows no link that the user etcd creates in /etc/etcd during the question",
-    async (command, answer) => {
-      await lab.succeeds("backup", "take");
-      await lab.on(
-        "etcd02",
-        "install -d -m 700 /root/keys; echo secret | install -m 600 /dev/stdin /root/keys/key",
-      );
-      await lab.on("etcd02", "chown -R etcd:etcd /etc/etcd");
-      const swap = (): Promise<string> =>
-        lab.on("etcd02", 'cd /etc/etcd; runuser -u etcd -- sh -ec "$1"', SWAP);
-      await answerPrompt(lab, [...CLI, command, "--timeout", TIMEOUT], /\[y\/N\]|cluster's name:/, () =>
-        swap().then(() => answer),
-      );
+    ["up", UP],
+    ["restore", RESTORE],
+  ])("%s: follows no link that the user etcd has left in /etc/etcd", async (_, args) => {
+    await lab.succeeds("backup", "take");
+    await lab.on(
+      "etcd02",
+      "install -d -m 700 /root/keys; echo secret | install -m 600 /dev/stdin /root/keys/key",
+    );
+    await lab.on("etcd02", "chown -R etcd:etcd /etc/etcd");
+    await lab.on("etcd02", 'cd /etc/etcd; runuser -u etcd -- sh -ec "$1"', SWAP);
+    await giveFolderToRoot(["etcd02"]);
+    await lab.succeeds(...args);
 
-      expect(await lab.on("etcd02", "cd /root/keys; stat -c '%a %U %n' *; cat key")).toBe(
-        "600 root key\nsecret",
-      );
-      expect(await lab.on("etcd02", "find /etc/etcd -type l; grep -rx secret /etc/etcd || :")).toBe(
-        "/etc/etcd/tls",
-      );
-      expect(await lab.on("etcd02", FOLDER_MODE)).toBe("750 root:etcd");
-      await expectRepaired();
-    },
-  );
+    expect(await lab.on("etcd02", "cd /root/keys; stat -c '%a %U %n' *; cat key")).toBe(
+      "600 root key\nsecret",
+    );
+    expect(await lab.on("etcd02", "find /etc/etcd -type l; grep -rx secret /etc/etcd || :")).toBe(
+      "/etc/etcd/tls",
+    );
+    await expectRepaired();
+  });
 
   test("up: leaves the user etcd no way to run a command through etcd.env", async () => {
     const original = await lab.on("etcd02", "cat /etc/etcd/etcd.env; chown etcd /etc/etcd");
-    const replaceFile = (): Promise<string> =>
-      lab.on(
-        "etcd02",
-        'systemd-run --quiet --unit=intruder --uid=etcd sh -ec "$1"; until [ -e /etc/etcd/ready ]; do sleep 0.1; done',
-        INTRUDER,
-      );
-    await answerPrompt(lab, [...CLI, "up"], /\[y\/N\]/, () => replaceFile().then(() => "yes"));
+    await lab.on(
+      "etcd02",
+      'systemd-run --quiet --unit=intruder --uid=etcd sh -ec "$1"; until [ -e /etc/etcd/ready ]; do sleep 0.1; done',
+      INTRUDER,
+    );
+    await giveFolderToRoot(["etcd02"]);
+    await up(lab);
 
     await lab.on(
       "etcd02",
@@ -188,11 +185,11 @@ describe("owners and modes", OPTIONS, () => {
     await expectRepaired();
   });
 
-  test("up: keeps /etc/etcd open to a running etcd whose group has a new ID, and to the next one", async () => {
+  test("up: its advice keeps /etc/etcd open to a running etcd whose group has a new ID, and to the next one", async () => {
     await lab.on("etcd02", "chown etcd:root /etc/etcd; chmod 700 /etc/etcd; groupmod -g 699 etcd");
+    await giveFolderToRoot(["etcd02"]);
+    await etcdctl(lab, "endpoint", "health");
     expect(await underLoad(lab, () => up(lab))).toContain("etcd02: restart, the group etcd has a new ID");
-    expect(await lab.on("etcd02", FOLDER_MODE)).toBe("750 root:etcd");
-    await onAll("chmod 755 /etc/etcd");
     await expectRepaired();
   });
 

@@ -1,52 +1,59 @@
-/** Who can enter /etc/etcd after `up` has given it to root. The tests share one cluster, and run in this order. */
+/** The refusal of an /etc/etcd that others can write to. The tests share one cluster, and run in this order. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { labProblem } from "../../support/lab/image/requirements";
-import { fails, readiness, sudoCommands, up, UP } from "../../support/lab/ssh/expectations";
-import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import {
+  answerPrompt,
+  etcdctl,
+  expectVoters,
+  problemRow,
+  readiness,
+  refuses,
+  RESTORE,
+  sudoCommands,
+  up,
+  UP,
+} from "../../support/lab/ssh/expectations";
+import { CLI, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
+const PROBLEM = "users other than root can write to /etc/etcd";
 
-/** Prints what a user who is only in the group `$1` can do with the folder, such as `rx`. */
-const RIGHTS = `for right in r w x; do
-  if setpriv --reuid=nobody --regid="$1" --clear-groups test -$right /etc/etcd; then printf $right; fi
-done`;
-/** Fails unless the running etcd, and one that starts later, can enter the folder. */
-const ETCD_ENTERS = `status=/proc/$(systemctl show --value -p MainPID etcd)/status
-  groups=$(sed -n 's/^Groups://p' $status | xargs | tr ' ' ,)
-  setpriv --reuid=etcd --regid=etcd --groups=$groups test -x /etc/etcd
-  setpriv --reuid=etcd --regid=etcd --init-groups test -x /etc/etcd`;
-
-/** The owner, group and mode of the folder on each machine, e.g. `etcd:root 700`. */
+/** The owner, group and mode of the folder on each machine, and optional ACL entries, e.g. `etcd:root 700`. */
 type Folders = readonly [string, string, string];
+
+/** Takes the parts of one entry of {@link Folders}. The machines do not have setfacl. */
+const SET_FOLDER = `mkdir -p /etc/etcd; chown "$1" /etc/etcd; chmod "0$2" /etc/etcd
+  [ $# -lt 3 ] || echo "a /etc/etcd - - - - $3" | systemd-tmpfiles --create -`;
 
 let lab: SshLab;
 
 const onAll = (commands: string, ...args: string[]): Promise<string[]> =>
   Promise.all(THREE.map((name) => lab.on(name, commands, ...args)));
 const processes = (): Promise<string[]> => onAll("systemctl show --value -p MainPID etcd");
-const folders = (): Promise<string[]> => onAll("stat -c '%U:%G %a' /etc/etcd");
 
 async function setFolders(states: Folders): Promise<void> {
-  const change = 'mkdir -p /etc/etcd; chown "$1" /etc/etcd; chmod "0$2" /etc/etcd';
-  await Promise.all(THREE.map((name, index) => lab.on(name, change, ...states[index]!.split(" "))));
+  await Promise.all(THREE.map((name, index) => lab.on(name, SET_FOLDER, ...states[index]!.split(" "))));
 }
 
-/** Runs `up`, and checks that etcd can enter the folder without a restart, and that others have gained nothing. */
-async function expectGivenToRoot(): Promise<void> {
-  const rightsOfOthers = async (): Promise<string[]> => [
-    ...(await onAll(RIGHTS, "nogroup")),
-    ...(await onAll(RIGHTS, "users")),
-  ];
-  const rights = await rightsOfOthers();
-  const before = await processes();
+/** Checks that the preflight names exactly these machines, and returns its output. */
+function expectNamed(output: string, machines: readonly string[] = THREE): string {
+  expect(THREE.filter((name) => problemRow(name, PROBLEM).test(output))).toEqual(machines);
+  return output;
+}
 
-  await up(lab);
+/** Checks that the advice has only one command, and runs it on the machines. */
+async function follow(advice: string, machines: readonly string[] = THREE): Promise<void> {
+  const commands = [...new Set(sudoCommands(advice))];
+  expect(commands, advice).toHaveLength(1);
+  await Promise.all(machines.map((name) => lab.on(name, commands[0]!)));
+}
 
-  await onAll(ETCD_ENTERS);
-  expect(await processes()).toEqual(before);
-  expect(await rightsOfOthers()).toEqual(rights.map((old) => old.replace("w", "")));
+/** Checks that each member accepts a new connection, for which etcd reads its certificate again. */
+async function expectServing(): Promise<void> {
+  const health = await etcdctl(lab, "endpoint", "health", "--write-out", "json");
+  expect(JSON.parse(health)).toMatchObject(THREE.map(() => ({ health: true })));
 }
 
 describe("/etc/etcd", OPTIONS, () => {
@@ -56,103 +63,116 @@ describe("/etc/etcd", OPTIONS, () => {
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
-  test("up: takes the folder from an admin on machines that lack the user etcd, its group, or both", async () => {
+  test("up: refuses an admin's folder on machines that lack the user etcd, its group, or both", async () => {
     await lab.on("etcd02", "groupadd --system etcd");
     await lab.on("etcd03", "useradd --system --gid nogroup etcd");
-    await setFolders(["admin:users 701", "admin:etcd 750", "admin:users 775"]);
+    await setFolders(["admin:users 700", "admin:etcd 750", "root:users 775"]);
+
+    await follow(expectNamed(await refuses(lab, UP)));
 
     await up(lab);
-
-    expect(await folders()).toEqual(["root:users 701", "root:etcd 750", "root:users 755"]);
-    await onAll(ETCD_ENTERS);
   });
 
-  test.each<[Folders, Folders]>([
-    [
-      ["etcd:etcd 701", "etcd:etcd 705", "etcd:etcd 745"],
-      ["root:etcd 751", "root:etcd 755", "root:etcd 755"],
-    ],
-    [
-      ["etcd:etcd 700", "etcd:etcd 710", "etcd:etcd 1767"],
-      ["root:etcd 750", "root:etcd 710", "root:etcd 1755"],
-    ],
-    [
-      ["etcd:root 700", "etcd:root 750", "etcd:root 704"],
-      ["root:etcd 750", "root:etcd 750", "root:etcd 754"],
-    ],
-    [
-      ["etcd:users 701", "etcd:users 755", "etcd:users 700"],
-      ["root:users 701", "root:users 755", "root:etcd 750"],
-    ],
-    [
-      ["admin:etcd 710", "admin:users 701", "root:etcd 730"],
-      ["root:etcd 710", "root:users 701", "root:etcd 710"],
-    ],
-  ])("up: turns %j into %j", async (before, after) => {
-    await setFolders(before);
-    await expectGivenToRoot();
-    expect(await folders()).toEqual(after);
-  });
-
-  test.each([
-    ["was added to", "usermod --append --groups adm etcd"],
-    ["has started with", "systemctl restart etcd"],
-    ["was removed from", "gpasswd --delete etcd adm"],
-  ])("up: keeps the folder open to an etcd that %s the folder's group", async (_, change) => {
-    for (const name of THREE) await lab.on(name, change);
-    await setFolders(["etcd:adm 701", "etcd:adm 750", "etcd:adm 700"]);
-    await expectGivenToRoot();
-    for (const folder of await folders()) expect(folder).toMatch(/^root:/);
-  });
-
-  test("up: does not count on the user's primary group, which systemd replaces", async () => {
-    await lab.on("etcd03", "systemctl stop etcd");
-    await setFolders(["root:root 755", "root:root 755", "etcd:nogroup 750"]);
-    expect(await up(lab)).toContain("etcd03: started");
-    expect((await folders())[2]).toBe("root:etcd 750");
-  });
-
-  test("up: stops if no group fits both the running etcd and the next one", async () => {
+  test("maintain: renews nothing, and its advice keeps the access of an etcd whose unit has a new group", async () => {
     const dropIn = "/etc/systemd/system/etcd.service.d/group.conf";
     const write = `echo "$1" | install -Dm 644 /dev/stdin ${dropIn}; systemctl daemon-reload`;
     await onAll(write, "[Service]\nGroup=users");
-    await setFolders(["etcd:etcd 700", "etcd:etcd 700", "etcd:etcd 700"]);
+    await setFolders(["root:root 755", "root:etcd 770", "root:etcd 770"]);
+    await lab.succeeds("pki", "renew", "--all");
 
-    expect(await fails(lab, ...UP)).toContain("a new group of etcd.service would keep etcd out");
-    await onAll(ETCD_ENTERS);
+    const output = await refuses(lab, ["maintain"]);
+    expect(output).toContain(`${PROBLEM} on etcd02 and etcd03`);
+    await follow(output, ["etcd02", "etcd03"]);
 
+    await expectServing();
+    expect(await lab.succeeds("maintain")).toContain("installed on etcd01, etcd02 and etcd03");
+    await expectServing();
     await onAll(`rm ${dropIn}; systemctl daemon-reload`);
-    await up(lab);
-    await onAll(ETCD_ENTERS);
-    expect(await folders()).toEqual(THREE.map(() => "root:etcd 750"));
   });
 
-  test("up: names a folder that etcd cannot enter, and its advice opens it", async () => {
-    for (const states of [
-      ["root:etcd 701", "root:etcd 700", "root:root 750"],
-      ["etcd:etcd 644", "etcd:root 655", "admin:etcd 705"],
-    ] as const) {
-      await setFolders(states);
-      const output = await fails(lab, ...UP);
-      const rows = output.split(/^(?=\W*etcd0\d\b.*cannot enter \/etc\/etcd)/m).slice(1);
-      expect(rows).toHaveLength(3);
-      expect(output).toContain("check that no secret in it is world-readable");
+  test.each<[Folders]>([
+    [["etcd:etcd 700", "etcd:root 700", "etcd:etcd 701"]],
+    [["root:etcd 770", "root:users 775", "root:root 1777"]],
+    [["admin:etcd 710", "etcd:etcd 2750", "etcd:users 750"]],
+    [["etcd:etcd 700 user:admin:rwx", "root:root 700 user:etcd:rwx", "root:etcd 750 group:users:rwx"]],
+  ])("up: refuses %j, and its advice keeps the members serving", async (states) => {
+    const before = await processes();
+    await setFolders(states);
 
-      for (const [index, name] of THREE.entries()) await lab.on(name, sudoCommands(rows[index]!)[0]!);
-      await expectGivenToRoot();
-    }
+    await follow(expectNamed(await refuses(lab, UP)));
+
+    await expectServing();
+    expect(await up(lab)).toContain("no changes");
+    expect(await processes()).toEqual(before);
   });
 
-  test("up: keeps the folder open to a running etcd whose user and group were deleted", async () => {
-    await setFolders(["etcd:etcd 701", "root:root 755", "root:root 755"]);
-    await lab.on("etcd01", "sed -i /^etcd:/d /etc/passwd /etc/shadow /etc/group /etc/gshadow");
-    await up(lab);
-    await onAll(ETCD_ENTERS);
+  test("up: its advice also opens a folder that etcd cannot enter", async () => {
+    await setFolders(["etcd:etcd 644", "etcd:root 655", "admin:etcd 705"]);
+    await follow(expectNamed(await refuses(lab, UP)));
+    await expectServing();
   });
 
-  test("etcd: starts after a reboot", async () => {
-    await lab.reboot("etcd01");
-    await lab.on("etcd01", "systemctl start etcd");
+  test("up: its advice names the user's own secrets, and does not open the members' keys to others", async () => {
+    await setFolders(["etcd:etcd 700", "etcd:etcd 700", "etcd:etcd 700"]);
+    const advice = expectNamed(await refuses(lab, UP));
+    expect(advice).toMatch(/your own secrets.*`sudo /);
+
+    await follow(advice);
+
+    const read = "runuser -u admin -- sh -c 'ls /etc/etcd; cat /etc/etcd/tls/*.key /etc/etcd/tls/peer.key'";
+    expect(await onAll(`${read} 2>/dev/null || :`)).toEqual(["", "", ""]);
+  });
+
+  test("roll: does not stop a member whose folder is opened after the preflight", async () => {
+    const before = await processes();
+    const mustFail = ["sh", "-c", '! "$@"', "sh", ...CLI, "roll", "etcd02"];
+    const output = await answerPrompt(lab, mustFail, /\[y\/N\]/, async () => {
+      await lab.on("etcd02", "chown etcd /etc/etcd");
+      return "yes";
+    });
+
+    expect(output).toContain(`etcd02: ${PROBLEM}`);
+    expect(await processes()).toEqual(before);
+    await follow(output, ["etcd02"]);
+  });
+
+  test("verify and backup: work with an open folder", async () => {
+    await lab.on("etcd03", "chown etcd /etc/etcd");
     expect(await readiness(lab)).toMatch(/^passed/);
+    await lab.succeeds("backup", "take");
+    await lab.succeeds("backup", "drill");
+  });
+
+  test.each([
+    [RESTORE],
+    [["restore", "--dry-run"]],
+    [["up", "--dry-run"]],
+    [["roll", "--all", "--yes"]],
+    [["pki", "rotate-ca", "--yes"]],
+  ])("%j: changes no machine if one has an open folder", async (args) => {
+    expectNamed(await refuses(lab, args), ["etcd03"]);
+  });
+
+  test("down: works with an open folder, and up starts the members after its advice", async () => {
+    await lab.succeeds("down", "--yes");
+    await follow(expectNamed(await refuses(lab, UP), ["etcd03"]), ["etcd03"]);
+    await up(lab);
+    await expectServing();
+  });
+
+  test("up: names a machine that leaves the cluster, and removes it after its advice", async () => {
+    await lab.on("etcd03", "chown etcd /etc/etcd");
+    await lab.define({ members: ["etcd01", "etcd02"] });
+
+    await follow(expectNamed(await refuses(lab, UP), ["etcd03"]), ["etcd03"]);
+
+    await up(lab, "--allow-downtime");
+    await expectVoters(lab, ["etcd01", "etcd02"]);
+  });
+
+  test("down --delete-data: uninstalls etcd from an open folder", async () => {
+    await lab.on("etcd01", "chown etcd /etc/etcd");
+    await lab.succeeds("down", "--delete-data", "--yes");
+    expect(await onAll("ls -A /etc/etcd 2>/dev/null || :")).toEqual(["", "", ""]);
   });
 });

@@ -130,9 +130,7 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     // etcd03 has an older bash.
     await lab.on("etcd03", 'chmod 0700 "$@"', ...folders);
     await lab.on("etcd01", "chgrp etcd /etc/etcd; chmod 0750 /etc/etcd");
-    await lab.on("etcd02", "chown etcd /etc/etcd; chmod 0700 /etc/etcd");
     const output = await refuses(lab, RESTORE);
-    await lab.on("etcd02", "chown root /etc/etcd; chmod 0755 /etc/etcd");
     expect(output).toContain("found 4 problems");
     for (const folder of folders) expect(output).toMatch(problemRow("etcd03", `cannot enter ${folder} `));
     for (const [, command = ""] of output.matchAll(/`(sudo chmod go\+x .*)`/g))

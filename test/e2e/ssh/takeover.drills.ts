@@ -18,6 +18,7 @@ import {
   problemRow,
   refuses,
   RESTORE,
+  sudoCommands,
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
@@ -168,6 +169,14 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       await lab.firewall("etcd03", `ip saddr ${lab.address("etcd02")} tcp dport 2380 tcp flags syn drop`);
       expect(await attempt(REHEARSE)).toMatch(/found 1 problem[^]*cannot reach port 2380[^]*FAILED/);
       await lab.firewall("etcd03");
+    });
+
+    test("restore --dry-run: fails for an /etc/etcd that others can write to, until its advice is followed", async () => {
+      await lab.on("etcd02", "install -d -o admin /etc/etcd");
+      const output = await attempt(REHEARSE);
+      expect(output).toMatch(/found 1 problem[^]*etcd02 +users other than root can write to[^]*FAILED/);
+      await lab.on("etcd02", sudoCommands(output)[0]!);
+      await follow(REHEARSE);
     });
 
     test.each(["keep", "data"])("step 1: reports a wrong path in %s", async (name) => {
