@@ -36,6 +36,13 @@ export function explainDenied(options: EndpointOptions, { tls, user }: Client): 
       remedy: ["to grant it, log in as root:", ...commands.map((command) => `  ${command}`)].join("\n  "),
     };
   }
+  // A new application has a certificate before it has a user.
+  if (options.client === name && name !== OPERATOR) {
+    return {
+      message: `permission denied for user ${name}`,
+      remedy: `to give it access to keys, run: ${commandFor(`grant ${name} --prefix PREFIX --read --write`, AS_OPERATOR)}`,
+    };
+  }
   return {
     message: `permission denied for user ${name}`,
     remedy: `the command \`grant\` creates users and permissions; to list the permissions of this user, run: ${commandFor("etcdctl")} user get ${quoteForShell(name)} --detail`,

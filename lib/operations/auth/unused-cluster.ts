@@ -16,7 +16,7 @@ const FIRST_REVISION = "1";
  * @throws {ExternalError} if the members reject a request
  */
 export async function enableIfUnused(client: ClusterClient, cluster: Cluster, io: Progress): Promise<void> {
-  const canEnable = await untilAccepted({ purpose: "enable authentication" }, io.signal, () =>
+  const canEnable = await untilAccepted({ purpose: "read the users" }, io.signal, () =>
     canEnableUnasked(client, cluster, io),
   );
   if (canEnable) await applyAuth(client, { ...cluster, auth: true }, io);
