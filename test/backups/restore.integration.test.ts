@@ -99,7 +99,7 @@ test(
   "restore: recovers a lost quorum with authentication, into other members, and after a total loss",
   { timeout: LONG_MS },
   async () => {
-    const project = await BackupProject.create({ members: 3 });
+    const project = await BackupProject.create({ members: 3, auth: "keep" });
     const { cli } = project;
     await project.run("up");
     for (const line of [

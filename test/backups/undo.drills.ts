@@ -19,7 +19,7 @@ test(
   "restore: names the changes of authentication and users, and the way in after a lockout",
   { timeout: LONG_MS },
   async () => {
-    const project = await BackupProject.create({ members: 1 });
+    const project = await BackupProject.create({ members: 1, auth: "keep" });
     const etcdctl = async (...lines: string[]): Promise<void> => {
       for (const line of lines) await project.etcdctl(line);
     };

@@ -194,8 +194,8 @@ describe("with auth: true", () => {
     ])
       await run(`etcdctl ${words}`);
     await run("backup take");
-    expect(await fails("restore --yes")).toMatch(/root has a password\n +remove auth: true/);
-    await project.define({ members: 1 });
+    expect(await fails("restore --yes")).toMatch(/root has a password\n +set auth: keep/);
+    await project.define({ members: 1, auth: "keep" });
     await run("restore --yes");
     await project.define({ members: 1, auth: true });
     await follow(await fails("up"));

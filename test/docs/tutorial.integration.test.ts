@@ -129,8 +129,8 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
   test("README.md: the commands in the table work in the tutorial's folder", async () => {
     const lines = README.match(/(?<=\| `)cdktf-etcd [^`]+/g) ?? [];
     expect(lines).toContain("cdktf-etcd monitoring");
-    await follow(`cd -; echo "auth: true" >>cluster.yaml
-      cdktf-etcd up --yes; cdktf-etcd etcdctl put /config/colour blue`);
+    await follow("cd -; cdktf-etcd up; cdktf-etcd etcdctl put /config/colour blue");
+    await follow("cdktf-etcd pki issue --client NAME");
     for (const line of lines) await follow(unattended(line));
   });
 

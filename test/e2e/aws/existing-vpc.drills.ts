@@ -50,12 +50,12 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
     const output = await terminal.succeeds(DEPLOY);
     expect(output).toContain("Resources: 1 added, 0 changed, 1 destroyed");
     expect(output).not.toContain("fetch-tarball");
+    expect(output).toContain("enabled authentication");
     expect(lastScreen(output)).toContain("cluster demo on AWS is healthy");
   });
 
   test("verify: advises etcdctl commands that run as printed in an own stack", async () => {
     const stack = "--stack cdktf.out/stacks/platform";
-    await terminal.succeeds(`npx cdktf-etcd roll ${stack} --yes`);
     const etcdctl = `npx cdktf-etcd etcdctl ${stack}`;
     const verify = `npx cdktf-etcd verify ${stack} --strict --checks full-access`;
     await terminal.succeeds(

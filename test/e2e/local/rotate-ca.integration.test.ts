@@ -55,6 +55,7 @@ test("pki rotate-ca: replaces the CAs under write load", { timeout: LONG_MS }, a
   };
   await run(["up"]);
   await run(["pki", "issue", "--client", "app"]);
+  await run(["grant", "app", "--all-keys", "--read"]);
 
   const appFiles = join(project.folder, "app");
   const give = (name: string): void => cpSync(join(pki, name), join(appFiles, name), { recursive: true });

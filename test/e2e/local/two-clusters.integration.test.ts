@@ -56,7 +56,8 @@ function definition(name: string, firstPort: number, more: object = {}): string 
     ...more,
   });
 }
-const mine = (): string => definition("mine", project.firstPort);
+/** Without authentication, `pki issue` shows which cluster it has asked. */
+const mine = (): string => definition("mine", project.firstPort, { auth: false });
 const other = (): string => definition("other", project.firstPort + 4, { tls: false });
 
 beforeAll(async () => {

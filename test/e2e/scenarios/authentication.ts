@@ -26,7 +26,9 @@ const BY_DEFAULT: readonly Scenario[] = [
       await run(bed, "pki init");
       await run(bed, "pki issue --client batch");
       await bed.succeeds(withoutYes(bed));
-      await run(bed, "grant batch --prefix /batch/ --read --write");
+      const denied = await bed.fails("etcdctl --client batch put /batch/a 1".split(" "));
+      const [, grant = ""] = /run: cdktf-etcd (grant .*)/.exec(denied) ?? expect.fail(denied);
+      await run(bed, grant.replace("PREFIX", "/batch/"));
 
       await run(bed, "etcdctl --client batch put /batch/a 1");
       for (const line of ["put /shop/a 1", "snapshot save stolen.db", "user grant-role batch root"]) {

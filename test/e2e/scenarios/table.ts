@@ -260,7 +260,8 @@ const REPAIRS: readonly Scenario[] = [
   {
     title: "up: keeps the data of a first deploy that was killed, if the member gets a new name",
     on: { local: "integration", ssh: ["one member", 2] },
-    from: ONE,
+    // The client writes before the killed run has enabled authentication.
+    from: { ...ONE, auth: true },
     isNew: true,
     async run(bed) {
       await bed.interrupt(bed.up, "SIGKILL", /: started/);

@@ -198,7 +198,7 @@ export class Run {
     const { members, release, settings } = (this.definition = definition);
     this.allowsDowntime ||= members.length === 1;
     const etcd = this.releases[release]!;
-    await this.driver.define({ members, settings, etcd });
+    await this.driver.define({ members, settings, etcd, auth: "keep" });
     this.log(`definition: [${members.join(", ")}], etcd ${etcd.release}, ${JSON.stringify(settings)}`);
   }
 }
