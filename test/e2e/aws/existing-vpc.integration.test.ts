@@ -18,7 +18,8 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
     const pkiInit = printed(/^npx cdktf-etcd pki init.*/m, await readFile("docs/own-stack.md", "utf8"));
     await terminal.succeeds(pkiInit);
     const screen = await endsHealthy(terminal, "demo", DEPLOY);
-    const status = "npx cdktf-etcd etcdctl --stack cdktf.out/stacks/platform auth status --command-timeout=1m";
+    const status =
+      "npx cdktf-etcd etcdctl --stack cdktf.out/stacks/platform auth status --command-timeout=1m";
     expect(await terminal.succeeds(status)).toContain("Status: true");
     await terminal.succeeds(printed(/npx cdktf-etcd verify --stack [\w./]+/, screen));
   });
