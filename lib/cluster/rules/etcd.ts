@@ -213,11 +213,16 @@ export const etcdRules: readonly Rule[] = [
     }
   },
   function* authNeedsManagedCertificates({ auth, tls }) {
-    if (auth === true && (tls === false || tls?.client !== undefined)) {
-      const cause = tls === false ? "tls: false" : "your own certificates";
+    if (auth === true && tls === false) {
       yield issueAt(
         "auth",
-        `needs the certificates of \`cdktf-etcd pki\`: with ${cause}, no user could log in`,
+        "needs the certificates of `cdktf-etcd pki`: with tls: false, no user could log in",
+        `set auth: false; if the cluster already has TLS, run ${quotedCommand("up")} with that edit alone first`,
+      );
+    } else if (auth === true && tls !== false && tls?.client !== undefined) {
+      yield issueAt(
+        "auth",
+        "needs the certificates of `cdktf-etcd pki`: with your own certificates, no user could log in",
         `remove it, then create the users and run ${quotedCommand("etcdctl auth enable")}: see "Enable it by hand" in docs/applications.md`,
       );
     }

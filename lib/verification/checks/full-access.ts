@@ -83,7 +83,9 @@ async function reviewUsers(
 
   // Revoking the role of the operator would lock `up` out.
   const trusted = expectation?.hasManagedPki === true ? [...KUBERNETES_USERS, "operator"] : KUBERNETES_USERS;
-  const present = trusted.filter((name) => users.includes(name));
+  // After TLS is turned off, our users remain, but cannot log in, because they have no passwords.
+  const former = expectation && !tls ? ["operator", ...expectation.members.map(({ name }) => name)] : [];
+  const present = [...trusted, ...former].filter((name) => users.includes(name));
   const known = [...memberUsers, ...present.filter((name) => !expected.includes(name))];
   const invalid = await settle(invalidRootUsers(member, known, found));
   if (!invalid.ok) return [unfinished(invalid.problem.message)];

@@ -221,7 +221,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
     test("verify: advises the backup before the edit that turns TLS on", async () => {
       const output = (await lab.succeeds("verify")).replace(/\s+/g, " ");
       expect(output).toMatch(
-        /stop the clients.*backup take.*replace tls: false with auth: true.*restore --from NAME/,
+        /stop the clients.*backup take.*remove tls: false, set auth: true.*restore --from NAME/,
       );
     });
 
@@ -248,6 +248,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       await lab.define({ tls, auth: tls !== false });
       await lab.succeeds(...RESTORE, "--from", name);
       expect(await etcdctl(lab, "auth", "status")).toContain(`Status: ${tls !== false}`);
+      await lab.succeeds("verify", "--checks", "full-access", "--strict");
 
       await expectWrites(load);
       expect(await up(lab)).toContain("no changes");
