@@ -5,6 +5,7 @@
 name: demo
 target: local
 members: 3
+auth: true # each application reaches only the keys that `cdktf-etcd grant` gives it
 
 etcd:
   metricsPort: 2381 # serves /metrics and /health over plain HTTP, without authentication

@@ -310,9 +310,9 @@ export const definitionSchema = keys({
   /**
    * `true` enables etcd authentication, and creates the users `root`, `operator` and any that members need. This
    * requires certificates from `cdktf-etcd pki`. `false` disables authentication, and `keep` leaves it as it is. If you
-   * change this for a cluster in use, run `cdktf-etcd roll` after `cdktf deploy`.
-   * @default - enabled while the cluster is unused, and required by `verify`; with your own certificates or
-   * `tls: false`, `keep`
+   * change this for a cluster in use, run `cdktf-etcd roll` after `cdktf deploy`. By default, `verify` fails for a
+   * cluster without authentication.
+   * @default - enabled in an unused cluster; `keep` with your own certificates or `tls: false`
    */
   auth: z.union([z.boolean(), z.literal("keep")], { error: "must be true, false or keep" }).optional(),
   /**
