@@ -226,13 +226,16 @@ async function enableAuthAndRunChecks(
   if (cluster === undefined || !wantsAuth(cluster)) return runChecks(connection, outputs, options, io);
 
   // This check writes no key, so a new cluster can still be recognized afterwards.
-  const { verdict } = await runChecks(connection, outputs, { ...options, checks: ["one-leader"] }, io);
-  // The time to wait is over.
-  if (verdict !== "healthy") return runChecks(connection, outputs, { ...options, waitMs: undefined }, io);
+  const first = await runChecks(connection, outputs, { ...options, checks: ["one-leader"] }, io);
+  // A member that is late must not leave the others open.
+  if (first.endpoints.some(({ status }) => status?.isLeader)) {
+    const { enableIfUnused } = await import("./auth/unused-cluster.js");
+    await ClusterClient.with(clientOptions(connection), (client) => enableIfUnused(client, cluster, io));
+  }
 
-  const { enableIfUnused } = await import("./auth/unused-cluster.js");
-  await ClusterClient.with(clientOptions(connection), (client) => enableIfUnused(client, cluster, io));
-  return runChecks(connection, outputs, options, io);
+  // If the first check has failed, the time to wait is over.
+  const waitMs = first.verdict === "healthy" ? options.waitMs : undefined;
+  return runChecks(connection, outputs, { ...options, waitMs }, io);
 }
 
 async function runChecks(

@@ -51,7 +51,7 @@ const BY_DEFAULT: readonly Scenario[] = [
     async run(bed) {
       await bed.interrupt(withoutYes(bed), "SIGKILL", moment);
       await expect.poll(async () => (await bed.run(["status"])).code, WAIT).toBe(0);
-      expect(await bed.fails(["verify"])).toMatch(/authentication is not enabled/);
+      expect(await bed.fails(["verify"])).toContain("✗ authentication setting");
       expect(await isEnabled(bed)).toBe(false);
 
       // Without a quorum, the plan cannot read the users.
@@ -60,6 +60,25 @@ const BY_DEFAULT: readonly Scenario[] = [
       expect(await isEnabled(bed)).toBe(true);
     },
   })),
+  {
+    title: "auth: the check of a first deploy enables it, even if it fails because a member is late",
+    on: { local: "integration" },
+    from: { members: ["a", "b", "c"], auth: true },
+    isNew: true,
+    async run(bed) {
+      await run(bed, "pki init");
+      await run(bed, "pki issue --client batch");
+      await bed.interrupt(withoutYes(bed), "SIGKILL", new RegExp(`${bed.driver.nameOf("c")}: started`));
+      await expect.poll(async () => (await bed.run(["status"])).code, WAIT).toBe(0);
+      await bed.driver.damage("c", "true");
+      await expect.poll(async () => (await bed.run(["status"])).output, WAIT).toMatch(/ leader /);
+
+      // Its checks write keys, after which the certificate would count as a sign of use.
+      await bed.fails("verify --post-deploy --wait 1s".split(" "));
+      expect(await isEnabled(bed)).toBe(true);
+      await bed.succeeds(withoutYes(bed));
+    },
+  },
   {
     title: "auth not set: a key, a user, a password or a certificate each keeps up from enabling it",
     on: { local: "drills" },
