@@ -77,7 +77,7 @@ function otherScheme({ state: { wanted, listed } }: GuardContext): UsageError | 
   if (old.size === 0 || isSame) return undefined;
 
   if (!old.has("https:")) {
-    const edit = "repeat the edit with auth: true";
+    const edit = "repeat the edit, set auth: true unless you bring your own certificates";
     return restoreRequiredError("the cluster was created without TLS, which cannot be changed", { edit });
   }
   // Without TLS, users who have only a certificate cannot log in.

@@ -188,16 +188,16 @@ function resolveState(clusterName: string, region: string, state: NonNullable<Pa
   };
 }
 
-/**
- * Returns the cluster's TLS configuration; undefined for plain HTTP. Its paths point to the user's own certificates, or
- * by default to the ones that `cdktf-etcd pki` creates.
- */
 function resolveAuth({ auth }: ParsedDefinition, tls: Tls | undefined): Cluster["auth"] {
   if (auth === "keep") return undefined;
   // Without the certificates of `pki`, the names of the administrators are unknown.
   return auth ?? (tls?.pkiFolder === undefined ? undefined : "default");
 }
 
+/**
+ * Returns the cluster's TLS configuration; undefined for plain HTTP. Its paths point to the user's own certificates, or
+ * by default to the ones that `cdktf-etcd pki` creates.
+ */
 function resolveTls({ name, target, tls }: ParsedDefinition): Tls | undefined {
   if (tls === false) return undefined;
   const { extraNames, lifetime, client, peer, operator } = tls ?? {};

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { initialCluster, stackId, stateFileName, type Cluster } from "../cluster/cluster";
 import { CLUSTER_OUTPUT, type ClusterOutputs } from "../cluster/outputs";
+import { TRAITS } from "../cluster/traits";
 import { commandFor, IN_ANY_SHELL } from "../common/advice";
 import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import { unescapedProjectFolder } from "./cli-command";
@@ -134,7 +135,9 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
   });
 
   if (cluster.postDeployCheck) return output;
-  const { auth } = cluster;
+  // On the other targets, the deploy runs `up`, which enables authentication in a new cluster.
+  const isDone = cluster.auth === "default" && !TRAITS[cluster.target].rollFinishesDeploy;
+  const auth = isDone ? undefined : cluster.auth;
   const produce = (): string =>
     uncheckedWarning(cluster) + (auth === undefined ? "" : `; ${authReminder(auth, command("roll"))}`);
   new TerraformOutput(scope, "etcd_warning", { value: Lazy.stringValue({ produce }) });

@@ -44,3 +44,9 @@ test("buildApp: creates an output folder with several levels", async () => {
   app.synth();
   expect(existsSync(join(outdir, "manifest.json"))).toBe(true);
 });
+
+test("LocalStack: without the check, advises no roll for the default of auth, which up has applied", async () => {
+  const { text } = await synthesize(local({ postDeployCheck: false }));
+  expect(text).toContain("is not verified");
+  expect(text).not.toContain("cdktf-etcd roll");
+});

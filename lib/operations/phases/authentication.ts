@@ -17,6 +17,7 @@ import { verifyCluster } from "../verify";
 import type { ChangeContext, Phase, PhaseWork, RunState } from "./phase";
 
 const NEW_CLUSTER_NOTE = "enable authentication when the members have started";
+const LATER_NOTE = "check authentication at the end, because the users cannot be read yet";
 
 /** Leaves authentication to the check at the end of the command, which enables it if the cluster is unused. */
 const PENDING: PhaseWork = { ...NO_WORK, run: ({ outcome }) => void (outcome.isAuthPending = true) };
@@ -47,7 +48,7 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
     if (work.ok) return work.value;
   }
   // Members that do not respond must not prevent the steps that repair them.
-  return mayAsk ? planLater(machines, context) : PENDING;
+  return mayAsk ? planLater(machines, context) : { ...PENDING, notes: [LATER_NOTE] };
 };
 
 /** Plans to apply an explicit `auth` to a cluster that may be in use. */
@@ -100,7 +101,7 @@ async function enableAfterBoot({ outcome }: RunState, context: ChangeContext): P
  */
 const planLater = (machines: Machines, context: ChangeContext): PhaseWork => ({
   ...NO_WORK,
-  notes: ["check authentication at the end, because the users cannot be read yet"],
+  notes: [LATER_NOTE],
   run: withQuorum(machines, async (client) => {
     const { cluster, io } = context;
     await enableIfUnused(client, cluster, io);
