@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
@@ -112,6 +112,8 @@ test.each<[string[], string]>([
   [["up", "--timeout", "a while"], "--timeout "],
   [["down", "--target", "aws"], "unknown option '--target'"],
 ])("rejects the options %j", async (argv, words) => {
+  inEmptyFolder();
+  writeFileSync("cluster.yaml", "name: demo\ntarget: local\n");
   const { code, stdout, stderr } = await cli(...argv);
   expect(code, stderr).toBe(EXIT.usage);
   expect(stdout).toBe("");

@@ -72,7 +72,7 @@ describe("examples", () => {
     expect(parseCluster(read(file), { file }).members.length).toBeGreaterThan(0);
   });
 
-  test.each(["cluster.yaml", ...EXAMPLES])("%s pins the default release, unless it is local", (file) => {
+  test.each(EXAMPLES)("%s pins the default release, unless it is local", (file) => {
     const { target, etcd } = parse(read(file)) as { target: string; etcd?: { release?: string } };
     expect(etcd?.release).toBe(target === "local" ? undefined : DEFAULT_RELEASE);
   });

@@ -5,6 +5,8 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { parse } from "yaml";
+import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
 import { temporaryFolder } from "../support/temporary-folder";
 
 const sums = (digit: string) => ({ amd64: digit.repeat(64), arm64: digit.repeat(63).concat("0") });
@@ -98,4 +100,10 @@ test("pin-releases: raises etcd.release and etcd.sha256 in our definitions, with
   expect(read("examples/nested/cluster.yaml")).toBe(withRelease("3.7.10"));
   expect(read("examples/cluster-full.yaml")).toBe(withChecksums("3.6.3", sums("a")));
   expect(read("examples/local.yaml")).toBe(CHECKOUT["examples/local.yaml"]);
+});
+
+// This is not a quick test, because users edit the file, and then run `npm test`.
+test("cluster.yaml: pins the default release, and sets auth: true", () => {
+  const definition: unknown = parse(readFileSync("cluster.yaml", "utf8"));
+  expect(definition).toMatchObject({ etcd: { release: DEFAULT_RELEASE }, auth: true });
 });
