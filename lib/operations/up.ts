@@ -17,13 +17,7 @@ import { openOptions, timeoutOf, type ClusterOptions } from "./options";
 import type { ChangeContext, ChangeOptions } from "./phases/phase";
 import { change, type ChangeResult } from "./sequence";
 import { trackChanges } from "./track-changes";
-import {
-  DEFAULT_WAIT_MS,
-  verifyCluster,
-  type Verification,
-  type VerifyClusterOptions,
-  type VerifyProgress,
-} from "./verify";
+import { DEFAULT_WAIT_MS, verifyCluster, type Verification, type VerifyProgress } from "./verify";
 
 export interface UpOptions extends ClusterOptions {
   /**
@@ -146,7 +140,7 @@ export async function withCluster<T>(
  */
 export async function verifyChanges(
   result: ChangeResult,
-  options: UpOptions & Pick<VerifyClusterOptions, "toleratesOpenAccess">,
+  options: UpOptions & { readonly toleratesOpenAccess?: boolean },
   io: UpIo,
 ): Promise<Verification | undefined> {
   const { outputs: deployed, resources } = result;
