@@ -33,7 +33,7 @@ afterAll(() => etcd?.stop());
 /** The project folder of a deployed cluster. */
 beforeEach(() => {
   inEmptyFolder();
-  writeFileSync("cluster.yaml", "name: demo\ntarget: local\nmembers: 1\n");
+  writeFileSync("cluster.yaml", "name: demo\ntarget: local\nmembers: 1\nauth: keep\n");
   mkdirSync("pki/demo.local/clients", { recursive: true });
   const { clientAuthority, operator } = etcd.secrets!;
   copyFileSync(clientAuthority.caFile, CA);

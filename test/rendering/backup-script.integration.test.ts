@@ -44,7 +44,7 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: HANG_MS }, () => {
     const facts = parseBackupName(name)!;
     expect(facts).toMatchObject({ revision: 2002, keys: MAX_INSPECTED_KEYS + 1 });
 
-    const project = await BackupProject.create({ members: 1 });
+    const project = await BackupProject.create({ members: 1, auth: "keep" });
     await mkdir(project.pathOf(""), { recursive: true, mode: 0o700 });
     // The revision in the name is lower if writes arrive just before the snapshot.
     const earlier = backupName({ ...facts, revision: 2000, time: "2026-01-01T00:00:00Z" });

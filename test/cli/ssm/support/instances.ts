@@ -23,7 +23,10 @@ export function useInstances(): void {
       const certificate = await secrets().clientAuthority.issue(`far-${index}`, { names });
       await member.replaceCertificate("client", certificate);
     }
-    await project.write("cluster.yaml", "name: demo\ntarget: aws\naws: { region: eu-central-1 }\n");
+    await project.write(
+      "cluster.yaml",
+      "name: demo\ntarget: aws\nauth: keep\naws: { region: eu-central-1 }\n",
+    );
     await project.write("terraform.demo-aws.tfstate", state(cluster));
     const bin = join(project.folder, "bin");
     mkdirSync(bin);
