@@ -16,11 +16,13 @@ import { benchVerify } from "./verify";
 const ROUNDS = 9;
 /** For runs that take seconds. */
 const FEW_ROUNDS = 3;
+/** A new cluster elects its first leader after a random time, which varies by almost as much as `up` takes. */
+const UP_ROUNDS = 21;
 
 const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> = {
   synth: () => benchSynth(ROUNDS),
   start: () => benchStart(ROUNDS),
-  up: () => benchUp(FEW_ROUNDS),
+  up: () => benchUp(UP_ROUNDS),
   ssh: () => benchSsh(FEW_ROUNDS),
   roll: () => benchRoll(FEW_ROUNDS),
   restore: () => benchRestore(FEW_ROUNDS),
@@ -49,7 +51,7 @@ async function main(names: readonly string[]): Promise<void> {
     table.push(...(await bench()));
   }
   process.stdout.write(
-    `median of ${ROUNDS} runs (${FEW_ROUNDS} for runs that take seconds), Node ${process.version}, ${cpus().length} cores\n${table.toString()}\n`,
+    `median of ${ROUNDS} runs (${FEW_ROUNDS} for runs that take seconds, ${UP_ROUNDS} in the group up), Node ${process.version}, ${cpus().length} cores\n${table.toString()}\n`,
   );
 }
 
