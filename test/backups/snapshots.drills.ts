@@ -38,8 +38,9 @@ test(
         await cluster.stop();
       }
     }
+    // These snapshots have no authentication.
     const use = ({ etcd, release }: TestEtcd) =>
-      cli.define({ members: 1, etcd: { release }, local: { etcdPath: etcd } });
+      cli.define({ members: 1, auth: "keep", etcd: { release }, local: { etcdPath: etcd } });
     for (const [from, into] of [
       [v34, v37],
       [v37, v37],
