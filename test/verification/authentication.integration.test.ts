@@ -86,6 +86,22 @@ test("authentication: the commands in the remedy grant the missing permissions",
   expect(check(allowed, "full-access").results).toMatchObject([{ outcome: "warned", kind: "unfinished" }]);
 });
 
+test("authentication: does not advise deleting data if the users of a different cluster differ", async () => {
+  const other = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
+  onTestFinished(() => other.stop());
+  const members = cluster.expectation.members.map((member, index) =>
+    index === 0 ? { ...member, endpoint: other.endpoints[0]! } : member,
+  );
+  const failed = async (): Promise<string[]> =>
+    failedChecks(await verify({ expectation: { members }, callTimeoutMs: 10_000, user: root }));
+
+  expect(await failed()).toEqual(["same-cluster"]);
+  await other.etcdctl(["user", "add", `${root.name}:${root.password}`]);
+  await other.etcdctl(["user", "grant-role", "root", "root"]);
+  await other.etcdctl(["auth", "enable"]);
+  expect(await failed()).toEqual(["same-cluster"]);
+});
+
 test("verify: gives one reason for all checks that need the status, if only root can read it", async () => {
   // Like 3.5.28 to 3.5.31: https://github.com/etcd-io/etcd/issues/21663
   const call = Reflect.get(MemberClient.prototype, "call");

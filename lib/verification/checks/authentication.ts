@@ -13,6 +13,7 @@ import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import { isPlainText } from "../addresses";
 import {
+  areInDifferentClusters,
   checkEach,
   describeGroups,
   failed,
@@ -66,13 +67,15 @@ export const authentication: Check = {
     );
     if (known.length === 0) return skippedMembers;
 
-    const disagreement = await findDisagreement(context, known);
+    // A member of a different cluster may have the newest data, so it must not be repaired like one that differs.
+    const isOneCluster = !areInDifferentClusters(respondingMembers(await context.facts));
+    const disagreement = isOneCluster ? await findDisagreement(context, known) : undefined;
     if (disagreement !== undefined) return [disagreement, ...skippedMembers];
     if (!known.some(({ isEnabled }) => isEnabled)) return [findingIfDisabled(context), ...skippedMembers];
 
     const findings = [
       ...accessFailures(context, members),
-      ...(await differingRevisions(context, members)),
+      ...(isOneCluster ? await differingRevisions(context, members) : []),
       ...knownIssues(members),
     ];
     if (findings.length === 0) {
