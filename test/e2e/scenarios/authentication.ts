@@ -190,6 +190,8 @@ export const AUTHENTICATION: readonly Scenario[] = [
       expect(await bed.refuses(withoutYes(bed))).toMatch(/will be locked out: shop;[^]*cannot ask/);
 
       const name = TRAITS[bed.driver.target].hasMemberUsers ? bed.driver.nameOf("a") : "operator";
+      // An earlier row may have left this user.
+      await bed.run(["etcdctl", "user", "delete", name]);
       await bed.etcdctl(`user add ${name}:secret`);
       const refusal = await bed.refuses(bed.up);
       expect(refusal).toContain(`${name} has a password`);
