@@ -1,5 +1,6 @@
 import { CommanderError, type Command } from "commander";
 import { resolve } from "node:path";
+import { setFlagsFromString } from "node:v8";
 import { withSelector, type RunContext } from "../common/advice";
 import { ExternalError, tryOrUndefined } from "../common/errors";
 import { printNotice } from "../common/print";
@@ -30,6 +31,10 @@ function reportInterruption(): number {
  * Runs the CLI, then exits explicitly: half-open etcd3 connections would otherwise keep the process alive for minutes.
  */
 export async function main(argv: readonly string[]): Promise<never> {
+  // `process.exit` can wait forever for this compiler's thread: https://github.com/nodejs/node/issues/54918
+  // Node 20 has it off by default. Change the flag first, before any code runs often enough to be compiled.
+  setFlagsFromString("--no-concurrent-sparkplug");
+
   const interruption = new AbortController();
   let firstSignalMs: number | undefined;
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
