@@ -123,7 +123,7 @@ const backupKeys = keys({
    */
   folder: absolutePath("/mnt/backups/etcd").default(DEFAULT_BACKUP.folder),
   /**
-   * For SSH clusters: percentage of the backup disk that hourly backups may fill. The latest backup is always kept.
+   * For SSH clusters: percentage of the backup disk that backups may fill. The latest intact one is always kept.
    * @default 25
    */
   maxDiskPercent: integer({ min: 1, max: 100 }).default(DEFAULT_BACKUP.maxDiskPercent),

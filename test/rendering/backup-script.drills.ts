@@ -1,4 +1,4 @@
-/** The backup program with a database that is too large to be hashed every hour. */
+/** The backup program with a database that is too large to be hashed every hour, and with programs that fail. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient } from "../../lib/client";
 import { MAX_HASHED_BYTES } from "../../lib/cluster/etcd-release";
@@ -7,7 +7,7 @@ import { etcdBinaries, type TestEtcd } from "../support/etcd";
 import { fill } from "../support/fill";
 import { isRoot, sh } from "../support/private-machine";
 import { HANG_MS, WAIT } from "../support/timeouts";
-import { setUp } from "./support/backup-cluster";
+import { daysOf, hoursOf, nameAt, setUp } from "./support/backup-cluster";
 
 const MEMBERS = [0, 1, 2];
 const VALUE_BYTES = 8192;
@@ -112,5 +112,42 @@ describe.skipIf(!isRoot)("etcd-backup above the limit for hashes", { timeout: HA
 
     await beforeEtcdctl("case $* in *hashkv*) exit 1 ;; esac", 0);
     expect(await run("etcd-backup")).toContain("etcd-1 may be corrupt");
+  });
+});
+
+describe.skipIf(!isRoot)("etcd-backup", { timeout: HANG_MS }, () => {
+  test("fails, and deletes nothing, if a program fails while it chooses what to delete", async () => {
+    const { run } = await setUp();
+    const names = [...daysOf("202601", 31), ...hoursOf("20261224", 24)].map(nameAt);
+    // Each case has a program, the arguments with which it fails, its exit code, and the size of the backups.
+    const [pruning, makingRoom] = ["1K", "400K"];
+    const cases = [
+      ["date", "*tomorrow*", 1, pruning],
+      ["head", "-n*", 1, pruning],
+      ["ls", "*", 2, pruning],
+      ["uniq", '""', 1, pruning],
+      ["tail", "-n*", 1, pruning],
+      ["sort", "-r", 2, makingRoom],
+      ["head", "-n*", 1, makingRoom],
+      ["gzip", "-t*", 1, makingRoom],
+      ["gzip", "-t?2026*", 137, makingRoom],
+      ["stat", "*%s*202601*", 1, makingRoom],
+      ["stat", "*%a*.", 1, makingRoom],
+    ] as const;
+
+    for (const [index, [program, pattern, code, size]] of cases.entries()) {
+      // Ubuntu's sh is dash, and Red Hat's is bash.
+      const output = await run(`mount -t tmpfs -o size=40m tmpfs "$BACKUPS"; cd "$BACKUPS"
+        head -c ${size} /dev/urandom | gzip -1 | tee ${names.join(" ")} >/dev/null
+        mkdir /run/broken${index}; FILE=/run/broken${index}/${program}
+        echo 'case "$*" in ${pattern}) exit ${code} ;; esac; exec' "$(command -v ${program})" '"$@"' >$FILE
+        chmod +x $FILE
+        for SH in dash "bash --posix"; do
+          PATH=/run/broken${index}:$PATH $SH /usr/local/sbin/etcd-backup >/dev/null 2>&1 || echo failed
+        done
+        ls | grep -c etcd-9
+        etcd-backup >/dev/null && [ "$(ls | grep -c etcd-9)" -lt ${names.length} ] && echo "deletes otherwise"`);
+      expect(output, `${program} ${pattern}`).toBe(`failed\nfailed\n${names.length}\ndeletes otherwise`);
+    }
   });
 });

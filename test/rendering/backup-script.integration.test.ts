@@ -1,5 +1,5 @@
 /** The backup program with a folder that all members share. */
-import { copyFile, mkdir, readdir, stat, truncate, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, readdir, stat, truncate, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { backupName, parseBackupName } from "../../lib/backups/backup";
@@ -13,9 +13,7 @@ import { defaultEtcd, etcdBinaries } from "../support/etcd";
 import { fill } from "../support/fill";
 import { isRoot, OPEN_ACL, PrivateMachine } from "../support/private-machine";
 import { HANG_MS, WAIT } from "../support/timeouts";
-import { setUp } from "./support/backup-cluster";
-
-const nameAt = (time: string): string => `${time}0500Z_r1_k1_v3.6.17_etcd-9.db.gz`;
+import { daysOf, hoursOf, nameAt, setUp } from "./support/backup-cluster";
 
 describe.skipIf(!isRoot)("etcd-backup", { timeout: HANG_MS }, () => {
   test("stores a private backup that etcd 3.6 and 3.7 can restore, even with a default ACL", async () => {
@@ -156,20 +154,41 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: HANG_MS }, () => {
     expect(await run("etcd-backup --in-turn")).toContain("stored");
   });
 
-  test("keeps the last 24 backups, one per day for 30 days, and all other files", async () => {
+  test("keeps the last 24 backups, daily and manual ones for 30 days with backups, and other files", async () => {
     const { folder, run } = await setUp();
-    const hourly = Array.from({ length: 23 }, (_, hour) => `20261224T${String(hour).padStart(2, "0")}`);
+    const [manual, expiredManual] = ["20260130T12", "20251231T12"].map(nameAt);
     const kept = [
-      ...["20261125T07", "20261223T00", ...hourly].map(nameAt),
+      ...[...daysOf("202601", 30), ...hoursOf("20261224", 23)].map(nameAt),
+      manual!,
+      `.${manual}.manual`,
       `before-restore_${nameAt("20250101T00")}`,
       "notes.txt",
       nameAt("20990101T00"),
       nameAt("20990101T01"),
     ];
-    for (const name of [...kept, ...["20261124T00", "20261125T08", "20261223T23"].map(nameAt)])
-      await writeFile(join(folder, name), "");
+    const deleted = [
+      ...["20251231T00", "20260101T08", "20260130T23"].map(nameAt),
+      expiredManual!,
+      `.${expiredManual}.manual`,
+    ];
+    for (const name of [...kept, ...deleted]) await writeFile(join(folder, name), "");
     const stored = /stored (\S+)/.exec(await run("etcd-backup"))?.[1];
     expect((await readdir(folder)).toSorted()).toEqual([...kept, stored].toSorted());
+  });
+
+  test("deletes nothing while its clock is ahead of the other members that share the folder", async () => {
+    const { folder, run } = await setUp();
+    // For a month, the other members have had the right date, and this member has been ten months ahead.
+    const names = daysOf("202601", 30).flatMap((time) => [
+      nameAt(time.replace("202601", "202611")).replace("etcd-9", "etcd-1"),
+      nameAt(time),
+    ]);
+    for (const [index, name] of names.entries()) {
+      await writeFile(join(folder, name), "");
+      await utimes(join(folder, name), index, index);
+    }
+    expect(await run("etcd-backup")).toMatch(/warning: .* clock of etcd-1 was ahead.*\n.*stored/);
+    expect(await readdir(folder)).toEqual(expect.arrayContaining(names));
   });
 
   test("stays within its share of the disk, and keeps the latest good backup", async () => {

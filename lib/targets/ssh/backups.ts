@@ -156,6 +156,8 @@ export class SshBackupStore implements BackupStore {
     const leavesReserve = this.options.leavesReserve === true && facts.kind === "regular";
     // The space that is reserved for etcd is the same as for hourly backups.
     const store: Call = ["store_backup", this.folder, backup.id, backup.sizeBytes, String(leavesReserve)];
+    // The mark is a file of its own, so that the backup's name stays that of a regular backup.
+    const mark: Call[] = facts.kind === "regular" ? [["mark_backup", this.folder, backup.id]] : [];
 
     // A former machine without a record may have a new owner.
     const { wanted, own: installed } = this.fleet;
@@ -163,7 +165,7 @@ export class SshBackupStore implements BackupStore {
     const errors: ExternalError[] = [];
     this.listings = undefined;
     for (const host of hosts) {
-      await host.run([store, ...startCopy(this.fleet.cluster)], file).catch((error: unknown) => {
+      await host.run([store, ...mark, ...startCopy(this.fleet.cluster)], file).catch((error: unknown) => {
         if (!(error instanceof ExternalError)) throw error;
         errors.push(error);
       });

@@ -61,6 +61,7 @@ type BackupFunction =
   | "hash_backup"
   | "inspect_copy"
   | "list_backups"
+  | "mark_backup"
   | "prepare_restore"
   | "reset_copy"
   | "send_old_database"
