@@ -120,7 +120,7 @@ export async function restore(
     () => prepare(reviewed, revision, last, context),
   ).catch(offerWithoutUndo);
 
-  // During a takeover, `up` would create an empty cluster.
+  // During a takeover, there is no present data that `up` could keep.
   const mayBeNew = reviewed.presentRevision === 0 && source.facts.kind === "imported";
   const cancel =
     hasMixedData(prepared) || mayBeNew ? "" : `, or ${quotedCommand("up")} to keep the present data`;

@@ -34,6 +34,8 @@ export interface Traits {
   readonly rollFinishesDeploy: boolean;
   /** Whether each member's machine keeps its own backups, so that the user can pick a machine with `--machine`. */
   readonly hasBackupsPerMachine: boolean;
+  /** Whether the health checks log in to the members' machines, for example to check their disks. */
+  readonly inspectsMachines: boolean;
   /**
    * Whether a deploy can run on a machine that lacks the TLS private keys, e.g. in CI. True on AWS, where an earlier
    * deploy has stored the members' keys in S3.
@@ -62,6 +64,7 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     startsWithoutAsking: true,
     rollFinishesDeploy: false,
     hasBackupsPerMachine: false,
+    inspectsMachines: false,
     deploysWithoutKeys: false,
     needsCdktf: false,
     isBilled: false,
@@ -82,6 +85,7 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     startsWithoutAsking: true,
     rollFinishesDeploy: false,
     hasBackupsPerMachine: true,
+    inspectsMachines: true,
     deploysWithoutKeys: false,
     needsCdktf: false,
     isBilled: false,
@@ -106,6 +110,7 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
     // Terraform would replace all instances at the same time.
     rollFinishesDeploy: true,
     hasBackupsPerMachine: false,
+    inspectsMachines: false,
     deploysWithoutKeys: true,
     needsCdktf: true,
     isBilled: true,

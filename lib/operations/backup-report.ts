@@ -15,14 +15,17 @@ const TIMEOUT_MS = 60_000;
  * checks. The function caches its result, so that the retries of `verify --wait` do not read the backups again.
  */
 export function backupsToVerify(
-  options: ConnectionOptions,
+  options: ConnectionOptions & { readonly afterChange?: boolean | undefined },
   deployed: ClusterOutputs | undefined,
   interruption: AbortSignal,
 ): VerifyOptions["backups"] {
-  // A deploy may be the repair for stopped backups, and must not fail because of them.
-  if (deployed === undefined || options.afterDeploy === true) return undefined;
-
+  if (deployed === undefined) return undefined;
   const { name, target } = deployed;
+
+  // A change may be the repair for stopped backups, and new machines may not be able to copy their backups yet.
+  const onlyMachines = (options.afterChange ?? options.afterDeploy) === true;
+  if (onlyMachines && !TRAITS[target].inspectsMachines) return undefined;
+
   const read: VerifyOptions["backups"] = async () => {
     const folder = (await deployedOn(target)).backupFolder?.(name);
     if (folder !== undefined && !existsSync(folder)) {
@@ -35,7 +38,7 @@ export function backupsToVerify(
 
     const signal = withTimeout(interruption, TIMEOUT_MS);
     const io = { signal, onLine: () => undefined, ask: () => Promise.resolve() };
-    if (cluster.etcd.backup === undefined) {
+    if (onlyMachines || cluster.etcd.backup === undefined) {
       const inspect = async () => ({ machines: await (await targetOf(cluster)).inspectMachines?.(io) });
       return untilAborted(inspect(), signal).catch(() => undefined);
     }

@@ -313,8 +313,7 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
     // The verification shows its own progress.
     context.onStep?.();
     io.onLine("verifying the cluster; if this fails or is interrupted, do not restore again");
-    // New machines may not be able to copy their backups yet.
-    const checks = { ...connectionTo(options), skip: ["snapshot-age"], waitMs: DEFAULT_WAIT_MS };
+    const checks = { ...connectionTo(options), afterChange: true, waitMs: DEFAULT_WAIT_MS };
     const verification = await verifyCluster(checks, io);
 
     const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};

@@ -14,6 +14,7 @@ import { etcdVersion } from "./phases/etcd-version";
 import { infrastructure } from "./phases/infrastructure";
 import { leavingMembers } from "./phases/leaving-members";
 import { members } from "./phases/members";
+import { newCluster } from "./phases/new-cluster";
 import type { ChangeContext, Outcome, Phase, PhaseWork, RunState } from "./phases/phase";
 import { isEmpty, needsConsent, showPlan, type ChangePlan, type Changes } from "./phases/plan";
 import { withRestoreAdvice } from "./phases/restore-advice";
@@ -85,10 +86,11 @@ export async function planChange(context: ChangeContext, known?: DataFindings): 
   refuseDuringRestore(await deployment.readRestore());
   await checkChecksums(cluster.etcd);
   await deployment.preflight();
+  const creation = await newCluster(context);
   const certificates = await issueCertificates(cluster, options, io, onChange);
   const survey = await surveyCluster(deployment, options, certificates, known);
 
-  const phases: PhaseWork[] = [];
+  const phases: PhaseWork[] = [creation];
   for (const phase of PHASES) phases.push(await phase(survey, context));
   const work = phases.flatMap(({ summary }) => summary);
   const resources = phases.flatMap((phase) => phase.resources);

@@ -154,7 +154,7 @@ export async function verifyChanges(
   const waitMs = timeLimitMs(limit, result.databaseBytes ?? 0);
 
   const { cluster, stack, user, toleratesOpenAccess } = options;
-  const connection = { cluster, stack, user, deployed, afterDeploy: true };
+  const connection = { cluster, stack, user, deployed, afterDeploy: true, afterChange: true };
   const auth = { enablesAuth: result.isAuthPending, toleratesOpenAccess };
   return verifyCluster({ ...connection, ...auth, postDeploy: isRunByTerraform(), waitMs }, io);
 }

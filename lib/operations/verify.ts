@@ -73,6 +73,11 @@ export interface VerifyClusterOptions
   readonly enablesAuth?: boolean | undefined;
   /** @internal Whether it is only a warning if authentication is off, and the definition does not set `auth`. */
   readonly toleratesOpenAccess?: boolean | undefined;
+  /**
+   * @internal Whether this ends `up`, `roll`, `pki rotate-ca` or `restore`. That may be a repair, so the backups
+   * are not checked, and problems of the disks are only warnings.
+   */
+  readonly afterChange?: boolean | undefined;
 }
 
 /** Default time to wait for a healthy cluster when no EC2 instance has to boot first. */
@@ -139,8 +144,9 @@ function earliestExpiry({ certificates = [] }: VerificationReport): Date | undef
 
 function withTolerances(connection: ClusterConnection, options: VerifyClusterOptions): ClusterConnection {
   if (connection.expectation === undefined) return connection;
-  const { postDeploy: isRollPending, toleratesOpenAccess } = options;
-  return { ...connection, expectation: { ...connection.expectation, isRollPending, toleratesOpenAccess } };
+  const { postDeploy: isRollPending, afterChange: toleratesDiskProblems, toleratesOpenAccess } = options;
+  const tolerances = { isRollPending, toleratesDiskProblems, toleratesOpenAccess };
+  return { ...connection, expectation: { ...connection.expectation, ...tolerances } };
 }
 
 async function notVerifiedError(reason: string, accessAdvice: string, options: ConnectionOptions) {

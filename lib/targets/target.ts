@@ -112,6 +112,11 @@ export interface Deployment {
   /** etcd's member list as an earlier command saved it; undefined on AWS, where Terraform's state has the members. */
   readonly savedMembers: ClusterState["listed"] | undefined;
   /**
+   * Whether nothing is left of earlier members, so that `up` would create an empty cluster. Undefined on AWS, where the
+   * members refuse that themselves.
+   */
+  readonly isNew?: boolean;
+  /**
    * Returns the store with the cluster's backups.
    *
    * @throws {ExternalError} on AWS, if the cluster's bucket has not been deployed

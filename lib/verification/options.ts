@@ -92,10 +92,13 @@ export interface MachineReports {
   readonly machines?: readonly MachineReport[] | undefined;
 }
 
-/** What would keep a running member from starting or from taking backups after a reboot. */
+/** What was found on the machine of a running member. */
 export interface MachineReport {
   readonly name: string;
+  /** What would keep the member from starting or from taking backups after a reboot. */
   readonly problems: readonly Diagnostic[];
+  /** Why the member's data is at risk on its disk. @default - it is not */
+  readonly diskProblem?: Diagnostic | undefined;
 }
 
 /**
@@ -186,6 +189,8 @@ export interface ClusterExpectation {
   readonly auth?: boolean | "default" | undefined;
   /** Whether disabled authentication is only a warning if {@link auth} is `"default"`. @default false */
   readonly toleratesOpenAccess?: boolean | undefined;
+  /** Whether a RAM disk or a nearly full disk is only a warning. @default false */
+  readonly toleratesDiskProblems?: boolean | undefined;
   /**
    * Whether the members still need a rolling update (`cdktf-etcd roll`). If so, an unexpected etcd {@link release} or
    * {@link auth} setting is a warning instead of a failure.

@@ -21,6 +21,7 @@ const SKIPPED = [
   "server-certificate",
   "peer-certificate",
   "snapshot-age",
+  "data-disk",
   "reboot-readiness",
   "os-image",
   "disk-latency",

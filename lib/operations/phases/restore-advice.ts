@@ -1,5 +1,5 @@
-import { backupName, type Backup } from "../../backups/backup";
-import { formatTime, oldestFirst } from "../../backups/select";
+import { restoreLatestAdvice } from "../../backups/empty-cluster";
+import { oldestFirst } from "../../backups/select";
 import { LostDataError } from "../../changes/machines";
 import { hasNeverRun, remainingData } from "../../changes/remaining-data";
 import { commandFor } from "../../common/advice";
@@ -20,15 +20,14 @@ export async function withRestoreAdvice<T>(
   } catch (error) {
     if (!(error instanceof LostDataError) || hasNeverRun(survey.clusterState)) throw error;
 
-    const backups = await oldestFirst(deployment.backups()).catch(() => undefined);
-    const latest = backups?.findLast(({ kind }) => kind === "regular") ?? backups?.at(-1);
-    const advice = restoreAdvice(latest, survey, options);
+    const backups = await oldestFirst(deployment.backups()).catch(() => []);
+    const advice = restoreAdvice(restoreLatestAdvice(backups), survey, options);
     if (error.remedy !== undefined) advice.unshift(error.remedy);
     throw new ExternalError(error.message, { remedy: advice.join("\n"), cause: error });
   }
 }
 
-function restoreAdvice(latest: Backup | undefined, survey: Survey, { stack }: DefinitionOptions): string[] {
+function restoreAdvice(latest: string | undefined, survey: Survey, { stack }: DefinitionOptions): string[] {
   const [database] = survey.databases();
   const { actual, hasQuorum } = survey.clusterState;
   const restore = (from: string): string => `\`${commandFor("restore")} --from ${quoteForShell(from)}\``;
@@ -41,10 +40,7 @@ function restoreAdvice(latest: Backup | undefined, survey: Survey, { stack }: De
     );
   }
 
-  if (latest) {
-    const time = formatTime(latest.time);
-    lines.push(`to restore the latest backup, of ${time}, run ${restore(backupName(latest))}`);
-  }
+  if (latest) lines.push(latest);
   if (database) lines.push(`to restore the database that a member has left, run ${restore(database)}`);
   if (latest || database) return lines;
 

@@ -29,6 +29,7 @@ import { discardPrepared, LocalBackupStore, readRestore } from "./backups";
 import { LOCK_FILE } from "./cluster-lock";
 import { currentEtcd } from "./current-etcd";
 import { findEtcd } from "./find-etcd";
+import { isNewCluster } from "./is-new";
 import { LocalMachines, stopMembers } from "./machines";
 import { databasesOf, memberFolder, membersFolder } from "./process/member-folder";
 import { checkPorts } from "./process/ports";
@@ -49,6 +50,10 @@ export class LocalDeployment implements Deployment {
   ) {
     this.stateDir = stateDirOf(cluster.name);
     this.savedMembers = readLocalRecord(this.stateDir)?.members ?? [];
+  }
+
+  get isNew(): boolean {
+    return isNewCluster(this.stateDir);
   }
 
   backups(): BackupStore {

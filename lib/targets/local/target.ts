@@ -2,6 +2,7 @@ import type { App, TerraformStack } from "cdktf";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import type { BackupStore } from "../../backups/backup";
+import { refuseEmptyCluster } from "../../backups/empty-cluster";
 import type { EtcdTools } from "../../binaries/tools";
 import { planSteps } from "../../changes/compare";
 import { stateFileName, type LocalCluster } from "../../cluster/cluster";
@@ -21,6 +22,7 @@ import { withClusterLock } from "./cluster-lock";
 import { currentEtcd } from "./current-etcd";
 import { LocalDeployment } from "./deployment";
 import { findEtcd, findLocalTools } from "./find-etcd";
+import { isNewCluster } from "./is-new";
 import { readLog } from "./logs";
 import { LocalMachines } from "./machines";
 import { memberFolder } from "./process/member-folder";
@@ -36,8 +38,19 @@ export class LocalTarget implements DeploymentTarget {
     this.state = {
       name: outputsFile(this.stateDir),
       isRemote: false,
-      readOutput: () => refuseTakenEndpoints(this.stateDir).then(() => readOutputs(this.stateDir)),
+      readOutput: () => this.readOutput(),
     };
+  }
+
+  private async readOutput(): Promise<unknown> {
+    const { stateDir } = this;
+    await refuseTakenEndpoints(stateDir);
+    const outputs = readOutputs(stateDir);
+    // The usual advice for a cluster that is not deployed is `up`.
+    if (outputs === undefined && isNewCluster(stateDir)) {
+      await refuseEmptyCluster(new LocalBackupStore(backupsDirOf(stateDir)));
+    }
+    return outputs;
   }
 
   open<T>(

@@ -7,6 +7,7 @@ import {
   type BackupProblem,
   type BackupStore,
 } from "../../backups/backup";
+import { missingDataProblem } from "../../backups/empty-cluster";
 import { sha256OfFile } from "../../binaries/tarball";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
@@ -179,7 +180,10 @@ export class SshBackupStore implements BackupStore {
   }
 
   async problems(): Promise<BackupProblem[]> {
-    const { cluster, wanted } = this.fleet;
+    const { cluster, wanted, hasNoData } = this.fleet;
+    const missingData = hasNoData ? await missingDataProblem(this) : undefined;
+    if (missingData !== undefined) return [{ ...missingData, isFailure: true }];
+
     const listings = await this.read();
     if (cluster.etcd.backup?.copyCommand !== undefined) {
       return copyProblems(

@@ -64,6 +64,13 @@ export class SshDeployment implements Deployment {
     return this.fleet.blocked;
   }
 
+  get isNew(): boolean {
+    const { fleet } = this;
+    return (
+      fleet.record.members.length === 0 && fleet.own.every((host) => fleet.installedOn(host).data === "none")
+    );
+  }
+
   /** The machines whose env file sets `--force-new-cluster`. */
   private get withForcingLine(): Host[] {
     return this.fleet.own.filter((host) => this.fleet.installedOn(host).forcing.isInEnvFile);

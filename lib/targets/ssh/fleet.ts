@@ -120,6 +120,16 @@ export class Fleet {
       .filter((host) => this.facts.get(host)?.["openConfig"] !== undefined);
   }
 
+  /** Whether every machine was inspected, and none can have data of etcd, even outside of this cluster. */
+  get hasNoData(): boolean {
+    return this.hosts.every((host) => {
+      const found = parseInstalled(this.facts.get(host) ?? {}, this.cluster.dataDir);
+      const mayHaveData =
+        found.data === "kept" || found.isRunning || (found.missingMount ?? found.oldDataDir) !== undefined;
+      return host.failure === undefined && !mayHaveData;
+    });
+  }
+
   /** Returns the repair that only the user can do on a machine, even on one that leaves; undefined if there is none. */
   blockerOn(host: Host): BlockedMember | undefined {
     const { blocker } = this.installedOn(host);

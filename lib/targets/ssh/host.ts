@@ -25,6 +25,7 @@ type MachineFunction =
   | "delete_forcing"
   | "enable_units"
   | "inspect"
+  | "inspect_disk"
   | "inspect_keys"
   | "install_binaries"
   | "listen"

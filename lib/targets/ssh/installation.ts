@@ -13,6 +13,7 @@ import { dataPaths, MACHINE, type MachineFile } from "../../rendering/machine-la
 import { parseEnvFile } from "../../rendering/parse-env-file";
 import { renderSshFiles } from "../../rendering/member-files";
 import { moveDataCommand, parseAccess, type Access } from "./access";
+import { parseDataDisk, type DataDisk } from "./data-disk";
 import { parseForcing, type Forcing } from "./forcing";
 import type { Call, Facts, Host } from "./host";
 
@@ -35,6 +36,7 @@ export interface Installed extends Omit<ActualMember, "name" | "peerUrl" | keyof
   /** The installed etcd release and the checksum of its tarball, as `RELEASE SHA256`; undefined if not installed. */
   readonly build: string | undefined;
   readonly databaseBytes: number;
+  readonly disk: DataDisk;
   readonly trust: string | undefined;
   /** The member's certificates, in PEM format. */
   readonly certificates: Readonly<Record<MemberPurpose, string>>;
@@ -88,6 +90,7 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     dataRelease: parseRelease(dataRelease) && dataRelease,
     wasReady: started !== undefined,
     databaseBytes: Number(facts["databaseBytes"] ?? 0),
+    disk: parseDataDisk(facts),
     dataDir: dataPaths(dataFolder).dataDir,
     oldDataDir: facts["oldData"],
     setAsideCommand: `sudo systemctl stop etcd && sudo ${moveDataCommand(dataFolder)}`,

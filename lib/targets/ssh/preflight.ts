@@ -10,6 +10,7 @@ import { backupFolderOf } from "../../rendering/backup-files";
 import { MACHINE } from "../../rendering/machine-layout";
 import { OPEN_CONFIG } from "./config-folder";
 import { conflicts } from "./conflicts";
+import { parseDataDisk } from "./data-disk";
 import { dataFolderProblems } from "./data-folder";
 import type { Fleet } from "./fleet";
 import { lines, type Facts, type Host, type Problem } from "./host";
@@ -103,6 +104,7 @@ async function surveyHost(cluster: SshCluster, host: Host, isNew: boolean): Prom
     ["survey", ...paths],
     lookUp(cluster),
     ["check_data_folder"],
+    ["inspect_disk"],
     ["closed_folders", ...givenCertificates(cluster, host)],
     ["listeners", ...portsOf(cluster)],
     ["check_backup_folder", backupFolderOf(cluster).folder],
@@ -127,6 +129,7 @@ function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isDryRun
     ...routeProblems(fleet, host, facts, isNew),
     ...found,
     ...ofFolder.map((problem) => (hasConflict ? { ...problem, isWarning: true } : problem)),
+    ...ramDiskProblems(fleet, host, facts),
     ...backupFolderProblems(fleet.cluster, facts),
     ...capacityProblems(fleet.cluster, facts, fleet.installedOn(host), isNew),
   ];
@@ -224,6 +227,17 @@ function* systemProblems(fleet: Fleet, host: Host, facts: Facts): Iterable<Probl
       message: "SELinux is enforcing",
       remedy: "if etcd does not start, see `sudo ausearch -m avc -ts recent`",
       isWarning: true,
+    };
+  }
+}
+
+/** Reports a RAM disk on a new machine. A known machine may need a repair, so there only `verify` reports it. */
+function* ramDiskProblems({ cluster, record }: Fleet, { machine }: Host, facts: Facts): Iterable<Problem> {
+  const isKnown = record.machines.some(({ address }) => address === machine.address);
+  if (!isKnown && parseDataDisk(facts).isInMemory) {
+    yield {
+      message: `${cluster.dataDir} is on a RAM disk, which a reboot empties`,
+      remedy: "mount a disk there",
     };
   }
 }

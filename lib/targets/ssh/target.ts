@@ -22,6 +22,7 @@ import type {
 import type { MachineReport } from "../../verification/options";
 import { SshBackupStore } from "./backups";
 import { SshConnection } from "./connection";
+import { diskProblem } from "./data-disk";
 import { refuseOtherDataFolder } from "./data-folder";
 import { SshDeployment } from "./deployment";
 import { Fleet } from "./fleet";
@@ -113,10 +114,11 @@ export class SshTarget implements DeploymentTarget {
 const machineReports = (fleet: Fleet): MachineReport[] =>
   fleet.running.filter((host) => fleet.wanted.includes(host)).map((host) => machineReport(fleet, host));
 
-/** Returns what would keep a running member from starting or from taking backups after a reboot. */
+/** Returns the problem of a running member's disk, and what would keep it from starting or from taking backups. */
 function machineReport(fleet: Fleet, host: Host): MachineReport {
   const { label: name } = host;
-  const { startProblem, blocker, data, variables, isEnabled, timer, forcing } = fleet.installedOn(host);
+  const installed = fleet.installedOn(host);
+  const { startProblem, blocker, data, variables, isEnabled, timer, forcing } = installed;
   const causes = [
     startProblem,
     data === "kept" || blocker !== undefined ? undefined : "its data is missing",
@@ -136,5 +138,5 @@ function machineReport(fleet: Fleet, host: Host): MachineReport {
   if (timer !== "on" && fleet.cluster.etcd.backup !== undefined) {
     problems.push({ message: `the backup timer of ${name} is off`, remedy: `Run ${quotedCommand("up")}.` });
   }
-  return { name, problems };
+  return { name, problems, diskProblem: diskProblem(name, installed.disk, installed.databaseBytes) };
 }

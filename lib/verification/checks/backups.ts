@@ -26,7 +26,6 @@ const FAIL_AFTER_MS = 4 * HOUR_MS;
 export const latestBackup: Check = {
   id: "snapshot-age",
   title: "latest backup",
-  skip: ({ backups }) => (backups === undefined ? "backups are not checked" : undefined),
   run: checkBackups,
 };
 
@@ -43,7 +42,7 @@ async function checkBackups(context: CheckContext): Promise<Finding[]> {
       ),
     ];
   }
-  if (report === undefined || !("location" in report)) return [notApplicable("no definition with backups")];
+  if (report === undefined || !("location" in report)) return [notApplicable("backups are not checked")];
 
   const uptimeMs = Math.max(0, ...(await allMetrics(context)).map((metrics) => processAgeMs(metrics) ?? 0));
   return [

@@ -8,12 +8,12 @@ import { diskLatency } from "./disk-latency";
 import { fullAccess } from "./full-access";
 import { gatewayAccess } from "./gateway";
 import { oneLeader, raftTerm } from "./leader";
+import { dataDisk, rebootReadiness } from "./machines";
 import { learners, memberAnswers, noAlarms, sameCluster } from "./member-answers";
 import { membership } from "./membership";
 import { osImage } from "./os-image";
 import { raftLag } from "./raft-lag";
 import { knownReleases, release } from "./releases";
-import { rebootReadiness } from "./reboot";
 import { sameData } from "./same-data";
 import { writeRead } from "./write-read";
 
@@ -44,5 +44,6 @@ export const allChecks: readonly Check[] = [
   diskLatency,
   writeRead,
   latestBackup,
+  dataDisk,
   rebootReadiness,
 ];

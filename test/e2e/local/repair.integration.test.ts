@@ -117,7 +117,7 @@ describe("a local cluster", { timeout: SLOW_MS }, () => {
   });
 
   test("up: offers no restore if the members of a new cluster do not start, even the second time", async () => {
-    await project.succeeds("down", "--delete-data");
+    await project.succeeds("down", "--delete-data", "--delete-backups");
     await project.define({ etcd: { settings: { authToken: "jwt,pub-key=/missing.pub,sign-method=RS256" } } });
     for (const attempt of ["first", "second"]) {
       const { code, stderr } = await run("up");

@@ -174,7 +174,7 @@ describe.skipIf(labProblem() !== undefined)("advice over SSH", { timeout: STEP_M
   });
 
   test("up: links a procedure for your own CAs that keeps the quorum, and locks out a lost machine", async () => {
-    await lab.succeeds("down", "--yes", "--delete-data");
+    await lab.succeeds("down", "--yes", "--delete-data", "--delete-backups");
     const cluster = parseCluster(readFileSync(join(lab.folder, "cluster.yaml"), "utf8"));
     for (const age of ["old", "new"]) await ensurePki(cluster, { projectDir: join(lab.folder, age) });
 

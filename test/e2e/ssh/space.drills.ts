@@ -1,6 +1,7 @@
 /** A small disk that etcd shares with its backups, a full root disk, and restarts that fail. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { labProblem } from "../../support/lab/image/requirements";
+import { mountSmallDisk } from "../../support/lab/ssh/data-disk";
 import { expectSetting, refuses, RESTORE, unitProperty, UP } from "../../support/lab/ssh/expectations";
 import { SshLab } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
@@ -40,8 +41,9 @@ describe("one machine", { timeout: 2 * STEP_MS, skip: labProblem() !== undefined
   afterAll(() => lab?.dispose(), STEP_MS);
 
   test("small disk: up warns once for each quota, and only a restore may use the reserve", async () => {
-    await on(`mkdir -p /mnt/small /var/lib/etcd; mount -t tmpfs -o mode=0755,size=900m tmpfs /mnt/small
-    mkdir /mnt/small/etcd; mount --bind /mnt/small/etcd /var/lib/etcd`);
+    // ext4 keeps 16 MiB for itself.
+    await mountSmallDisk(lab, "etcd01", "/mnt/small", 916);
+    await on("mkdir /mnt/small/etcd /var/lib/etcd; mount --bind /mnt/small/etcd /var/lib/etcd");
     await lab.define({ backup: { folder: "/mnt/small/backups", maxDiskPercent: 1 } });
 
     expect(await upWith("300MiB")).toContain("make room for 1350 MiB");

@@ -261,4 +261,8 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await lab.fingerprint()).toEqual(emptyMachines);
     expect(await lab.on("etcd01", "ls /var/backups/etcd/prod")).toContain(".db.gz");
   });
+
+  test("up: does not create an empty cluster beside its backups", async () => {
+    expect(await refuses(lab, UP)).toMatch(/has backups\n.*restore --from \S+\.db\.gz/);
+  });
 });
