@@ -155,3 +155,7 @@ function clusterOption(isClient: boolean, selector: RunContext): string | undefi
 export const changeByRestoreAdvice = (edit: string): string =>
   // The backup comes first, because `backup take` may be unable to connect with the edited definition.
   `stop the clients, run ${quotedCommand("backup take")}, ${edit}, and run ${quotedCommand("restore --from NAME")} with the name of that backup`;
+
+/** Returns advice for a cluster on AWS in which no member responds. Only their consoles show if they have data. */
+export const lostDataAdvice = (): string =>
+  `no member responds; only if all have lost their data, run ${quotedCommand("restore")}`;

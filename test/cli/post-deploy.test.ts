@@ -43,6 +43,14 @@ test("post-deploy check: fails if no member is reachable, and names turning it o
   expect(stdout).toMatch(
     /demo on AWS is not verified.*\n.*resources exist.*\n.*sessionManager: true.*route.*\n.*postDeployCheck: false/,
   );
+  expect(stdout).not.toContain("restore");
+});
+
+test("post-deploy check: names restore first if no member responds", async () => {
+  deployed("http://127.0.0.1:1", { tls: false });
+  const { code, stdout } = await check();
+  expect(code, stdout).toBe(EXIT.unhealthy);
+  expect(stdout).toMatch(/^no member responds; only if all have lost their data, run `cdktf-etcd restore`/);
 });
 
 test("post-deploy check: fails without the operator's key, and names the file and the roll for auth", async () => {

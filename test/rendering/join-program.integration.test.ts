@@ -240,7 +240,7 @@ printf '#!/bin/sh\\n[ "$2" != add ] && exec /usr/local/bin/real "$@"' >etcdctl; 
     await real.surroundings.setS3Connectivity("closed");
     expect(await refusal()).toMatch(/the bucket, .* cannot be read/);
     await third.succeed("touch /var/lib/etcd/bootstrapped");
-    expect(await refusal()).toContain("status/*/joined-demo from the bucket");
+    expect(await refusal()).toMatch(/^[^`]*`cdktf-etcd restore`.* status\/\*\/joined-demo from the bucket/);
     await real.surroundings.setS3Connectivity("open");
 
     await Promise.all([first.startUntilReady(), second.startUntilReady()]);

@@ -1,4 +1,4 @@
-import { quotedCommand } from "../../common/advice";
+import { lostDataAdvice, quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import { printLine, printStyled } from "../../common/print";
 import { formatDay } from "../../common/time";
@@ -35,6 +35,9 @@ export function printVerification(
   const advice =
     notVerified && [`error: ${notVerified.message}`, notVerified.remedy].join("\n").replaceAll("\n", "\n  ");
   if (advice !== undefined && verdictFirst === true) printLine(`${advice}\n`);
+
+  const isDown = report.verdict === "unhealthy" && consoleCommands.length === report.endpoints.length;
+  if (format === "table" && isDown) printLine(`${lostDataAdvice()}\n`);
 
   const notes = notesOn(verification);
   printStyled(printers[format](report, { color, columns, verbose, verdictFirst, notes }));

@@ -9,7 +9,7 @@ import { WAIT_LONGER } from "../../changes/time-limit";
 import { isAboutUser, isTimeout, pause } from "../../client";
 import type { ListedMember } from "../../client/member-status";
 import type { ClusterOutputs } from "../../cluster/outputs";
-import { commandFor } from "../../common/advice";
+import { commandFor, lostDataAdvice } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { humanizeDuration } from "../../common/time";
@@ -295,8 +295,10 @@ export class AwsMachines implements Machines {
     // Without a quorum, several members time out together, and share this remedy.
     const isAffected = (member: string): boolean => member === name || (!hasQuorum && !this.responds(member));
     const names = actual.map((member) => member.name).filter(isAffected);
+    const isDown = this.rows.every(({ problem }) => problem?.kind === "refused");
 
     const lines = [
+      ...(isDown ? [lostDataAdvice()] : []),
       ...(names.some((member) => this.hasTimedOutInTunnel(member)) ? [RUN_AGAIN] : []),
       ...names.map((member) => `to see why, run: ${consoleCommand(this.options.access.outputs, member)}`),
       WAIT_LONGER,

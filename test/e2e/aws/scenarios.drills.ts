@@ -7,10 +7,13 @@
  */
 import { beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
+import { SHORT_CHECK } from "../../support/aws/aws-project";
+import { DEPLOY, endsHealthy, printed } from "../../support/aws/shared-steps";
 import { awsDriver } from "../../support/drivers/aws";
 import { FILL_ABOVE_LIMIT } from "../../support/fill";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { Lab } from "../../support/lab/lab";
+import { Terminal } from "../../support/lab/terminal";
 import { succeeds } from "../../support/succeeds";
 import { Testbed } from "../../support/testbed";
 import { STEP_MS } from "../../support/timeouts";
@@ -123,6 +126,28 @@ describe("scenarios on AWS", IN_LAB, () => {
     await destroy(...NAMES);
     await succeeds(lab.change("restore"));
     await expectRestored(lab, load, backup);
+  });
+
+  test("cdktf deploy, up and the members: advise a restore first after the loss of all data", async () => {
+    const load = await startLoad(lab);
+    const backup = await hourlyBackup(lab);
+    await destroy(...NAMES);
+    const firstCommand = (output: string): string => printed(/(?<=`)cdktf-etcd [^`]+/, output);
+
+    const deploy = await lab.syncDuring(lab.project.shell(DEPLOY, SHORT_CHECK));
+    expect(deploy.code, deploy.output).toBe(1);
+    const refusal = (): string => /REFUSED to start.*/.exec(lab.machine("etcd-0").console)?.[0] ?? "";
+    await expect.poll(refusal, WAIT).toContain("The cluster already exists");
+    // The first check may have ended before the machines had booted.
+    const repeated = await lab.project.shell(DEPLOY, SHORT_CHECK);
+    const up = await lab.change("up", "--timeout", "5s");
+    for (const advice of [repeated.output, up.output, refusal()]) {
+      expect(firstCommand(advice), advice).toBe("cdktf-etcd restore");
+    }
+
+    await new Terminal(lab).succeeds(`${firstCommand(repeated.output)} --yes`);
+    await expectRestored(lab, load, backup);
+    await endsHealthy(new Terminal(lab), "demo", DEPLOY);
   });
 
   test("up: repairs the cluster after a new member could not start, and the edit was undone", async () => {
