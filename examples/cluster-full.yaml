@@ -578,8 +578,8 @@ aws:
   terminationProtection: true
 
   # Sets Terraform's `prevent_destroy` on data volumes and network interfaces. Plans fail if they would destroy
-  # one or change a member's address. The bucket is also protected. Before destroying the cluster, deploy once
-  # with `false`.
+  # one or change a member's address, or if the `EtcdCluster` is gone from your stack. The bucket is also
+  # protected. Before destroying the cluster, deploy once with `false`.
   # Default: true
   preventDestroy: true
 

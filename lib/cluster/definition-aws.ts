@@ -236,7 +236,8 @@ const awsKeys = keys({
   terminationProtection: boolean().default(false),
   /**
    * Sets Terraform's `prevent_destroy` on data volumes and network interfaces. Plans fail if they would destroy one or
-   * change a member's address. The bucket is also protected. Before destroying the cluster, deploy once with `false`.
+   * change a member's address, or if the `EtcdCluster` is gone from your stack. The bucket is also protected. Before
+   * destroying the cluster, deploy once with `false`.
    * @default true
    */
   preventDestroy: boolean().default(true),

@@ -25,6 +25,7 @@ import { DeployedMembers } from "./plan-checks/deployed-members";
 import { addFixedSettings } from "./plan-checks/fixed-settings";
 import { InstanceChecks } from "./plan-checks/instance-checks";
 import { addInstanceTypeCheck } from "./plan-checks/instance-type-check";
+import { RemovalLock } from "./plan-checks/removal-lock";
 import { ZoneChecks } from "./plan-checks/zone-checks";
 import { addPostDeployCheck } from "./post-deploy-check";
 import { useProvider } from "./provider";
@@ -108,6 +109,9 @@ export class EtcdCluster extends Construct {
     addDependencies(this, props.dependsOn);
     this.node.addValidation({ validate: () => this.nameConflicts() });
     requireProviderVersion(this);
+
+    // The stack of a cluster.yaml always contains its cluster.
+    if (cluster.stackOption !== undefined) new RemovalLock(this, "lock", cluster);
 
     // Each plan first reads what exists in the account, so that it can fail before it harms a running cluster.
     addDefaultTagsCheck(this, "default_tags", cluster);

@@ -148,7 +148,7 @@ test("--stack: is part of the commands that an error advises", async () => {
   );
 });
 
-test("--stack: does not advise a deploy, which would destroy the cluster, if its construct has a new ID", async () => {
+test("--stack: does not advise a deploy if the cluster's construct has a new ID", async () => {
   copyStack();
   deploy({ ...OUTPUTS, aws: AWS });
   synth([SHOP], undefined, "renamed");

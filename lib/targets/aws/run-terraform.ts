@@ -68,7 +68,7 @@ async function refuseUnmovedState(
 
 /**
  * Picks the cluster's output from the Terraform outputs of a user-written stack; undefined if the cluster is not
- * deployed. Throws if its construct was renamed or moved, because a deploy would then destroy the cluster.
+ * deployed. Throws if its construct was renamed or moved, because advice to deploy would then be wrong.
  */
 function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
   // The names of the output and of all resources depend on the construct's path.
@@ -78,8 +78,7 @@ function outputIn(outputs: Outputs, { name, aws, stack }: AwsCluster): unknown {
   if (expected !== undefined || !isDeployed) return expected;
 
   throw new UsageError(`cluster ${name} is deployed with a different construct path`, {
-    remedy:
-      "if you have renamed or moved its construct, undo that and synthesize: a deploy would destroy the cluster",
+    remedy: "if you have renamed or moved its construct, undo that and synthesize",
   });
 }
 

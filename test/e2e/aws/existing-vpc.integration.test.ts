@@ -54,7 +54,15 @@ describe.skipIf(labProblem() !== undefined)("own stack in an existing VPC", { ti
     }
   });
 
-  test("plan: fails if the construct is renamed, even if the aspect has a new tag", async () => {
+  test("plan: fails if the construct is removed, and says what to do", async () => {
+    const { errors } = await plan({ isRemoved: true });
+    expect(errors.join()).toMatch(/put_the_EtcdCluster_back.*deploy_it_with_preventDestroy_false/);
+  });
+
+  test("plan: fails for a renamed construct even without the lock, and with a new tag of the aspect", async () => {
+    // This is the state of a cluster with preventDestroy: false, or from an earlier release.
+    const state = "terraform -chdir=cdktf.out/stacks/platform state";
+    await terminal.succeeds(`${state} rm $(${state} list | grep etcd_lock_)`);
     const { errors } = await plan({ id: "renamed", team: "other" }, "-refresh=false");
     expect(errors.join()).toContain("Member etcd-0 already has an instance");
     expect(errors.join()).not.toContain("different name");

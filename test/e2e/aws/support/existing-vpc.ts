@@ -3,6 +3,7 @@
  * the whole stack.
  */
 import { afterAll, beforeAll } from "vitest";
+import { PROVIDER_VERSION } from "../../../support/aws-provider";
 import { useOwnStack } from "../../../support/aws/aws-project";
 import { taggingAspect } from "../../../support/aws/tagging-aspect";
 import { Lab } from "../../../support/lab/lab";
@@ -22,23 +23,36 @@ interface Edit {
   readonly aws?: object;
   /** Value of the aspect's tag. */
   readonly team?: string;
+  /** All stacks of the app. */
+  readonly stacks?: readonly string[];
+  /** The stack that has the cluster. */
+  readonly stack?: string;
+  /** Whether the app no longer has the cluster. */
+  readonly isRemoved?: boolean;
 }
 
-export async function writeApp({ id = "etcd", aws, team = "platform" }: Edit): Promise<void> {
+export async function writeApp(edit: Edit): Promise<void> {
+  const { id = "etcd", aws, team = "platform", stack = "platform", stacks = [stack], isRemoved } = edit;
   const base = { ...labDefinition(lab.mirror), target: undefined };
   const defaults = { region: undefined, sessionManager: undefined };
   const props = { ...base, members: 1, aws: { ...base.aws, ...defaults, ...account, ...aws } };
+  const cluster = `new EtcdCluster(app.node.findChild("${stack}"), "${id}", ${JSON.stringify(props)});`;
+  // docs/own-stack.md asks for this before a stack loses its cluster.
+  const pin = `stack.addOverride("terraform.required_providers.aws.version", "${PROVIDER_VERSION}");`;
   await lab.project.write(
     "main.js",
     `const { AwsProvider } = require("@cdktf/provider-aws/lib/provider");
      const { App, Aspects, S3Backend, TerraformStack } = require("cdktf");
      const { EtcdCluster } = require("cdktf-etcd");
      const app = new App();
-     const stack = new TerraformStack(app, "platform");
-     new S3Backend(stack, { bucket: "${STATES}", key: "platform", encrypt: true, region: "${REGION}" });
-     new AwsProvider(stack, "aws", { region: "${REGION}" });
-     Aspects.of(stack).add((${taggingAspect.toString()})({ team: "${team}" }));
-     new EtcdCluster(stack, "${id}", ${JSON.stringify(props)});
+     for (const name of ${JSON.stringify(stacks)}) {
+       const stack = new TerraformStack(app, name);
+       new S3Backend(stack, { bucket: "${STATES}", key: name, encrypt: true, region: "${REGION}" });
+       new AwsProvider(stack, "aws", { region: "${REGION}" });
+       Aspects.of(stack).add((${taggingAspect.toString()})({ team: "${team}" }));
+       ${isRemoved || stacks.length > 1 ? pin : ""}
+     }
+     ${isRemoved ? "" : cluster}
      app.synth();`,
   );
 }
