@@ -10,6 +10,8 @@ export interface Endpoint {
   readonly address: Address;
   /** Host that the certificate must be valid for: the endpoint's host, even with a tunnel. */
   readonly serverName: string;
+  /** Called whenever `address` refuses a connection. @default - nothing is called */
+  readonly onRefused?: (() => void) | undefined;
 }
 
 export interface Address {

@@ -176,6 +176,7 @@ export class MemberClient {
   }
 
   private noteFailure(problem: EndpointProblem, connection: Connection): void {
+    if (problem.kind === "refused") this.endpoint.onRefused?.();
     const isBroken = !isFromMember(problem);
     if (isBroken || isUnhealthy(problem)) this.failedAt = performance.now();
     if (isBroken) this.abandon(connection);

@@ -1,11 +1,20 @@
 import { setMaxListeners } from "node:events";
-import { MemberClient, parseEndpoints, restate, type Endpoint, type EndpointProblem } from "../client";
+import {
+  isTimeout,
+  MemberClient,
+  parseEndpoints,
+  restate,
+  settle,
+  type Endpoint,
+  type EndpointProblem,
+} from "../client";
 import { listMembers, type ListedMember, type StatusAnswer } from "../client/member-status";
 import { withDefaultSelector } from "../common/advice";
 import { haveSameAddress } from "./addresses";
 import { seeLogs } from "./check";
 import { callTimeoutOf, type ClusterConnection } from "./options";
 import { askStatus } from "./probes/diagnose";
+import { httpGet } from "./probes/member-http";
 import type { ProbeOptions } from "./probes/ports";
 import { TlsContexts } from "./probes/tls-handshake";
 
@@ -15,6 +24,8 @@ export interface Session {
   readonly probeOptions: ProbeOptions;
   readonly listMembers: (member: MemberClient) => Promise<ListedMember[]>;
   readonly askStatus: (member: MemberClient) => Promise<StatusAnswer>;
+  /** Connects once more, and returns whether the client port has refused a connection since the last `askStatus`. */
+  readonly hasRefused: (endpoint: Endpoint) => Promise<boolean>;
 }
 
 /**
@@ -30,7 +41,11 @@ export async function withSession<T>(
   // Each endpoint adds a listener, and Node warns if there are more than ten.
   if (options.signal !== undefined) setMaxListeners(0, options.signal);
 
-  const endpoints = parseEndpoints(options);
+  const refusingUrls = new Set<string>();
+  const endpoints = parseEndpoints(options).map((endpoint) => ({
+    ...endpoint,
+    onRefused: () => void refusingUrls.add(endpoint.url),
+  }));
   const { tls, user, privateNetwork = false } = options;
   const probeOptions = { tls, tlsContexts: new TlsContexts(tls), callTimeoutMs, privateNetwork };
   const connection = { tls, user, callTimeoutMs: () => callTimeoutMs };
@@ -57,11 +72,21 @@ export async function withSession<T>(
           remedies: options.expectation?.certificateRemedies,
         });
         const tookMs = performance.now() - askedAt;
+        refusingUrls.delete(member.endpoint.url);
 
         if (!answer.ok) {
           return { ok: false, problem: withKnownCause(answer.problem, member.endpoint, options), tookMs };
         }
         return { ...answer, tookMs };
+      },
+      hasRefused: async (endpoint) => {
+        // If a member exits during the last request, that request only loses its connection.
+        const answer = await settle(httpGet(endpoint, "/version", probeOptions));
+        if (options.connectTo?.(endpoint.url) === undefined) return refusingUrls.has(endpoint.url);
+
+        // A tunnel closes the connection if the member refuses it. Its own report may be about an earlier one.
+        const isClosed = !answer.ok && !isTimeout(answer.problem.kind);
+        return isClosed && options.tunnelFailure?.(endpoint.url)?.kind === "refused";
       },
     };
 

@@ -1,12 +1,12 @@
 import { isAboutUser, isOutOfReach, untilAborted } from "../client";
 import { UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { notApplicable, type Check, type CheckContext, type Finding } from "./check";
+import { checkAll, isSilent, notApplicable, type Check, type CheckContext, type Finding } from "./check";
 import { askMember, factsOf, once } from "./checked-member";
 import { allChecks } from "./checks";
 import { authentication, authSetting } from "./checks/authentication";
 import { latestBackup } from "./checks/backups";
-import { memberAnswers, noAlarms } from "./checks/member-answers";
+import { checkAnswer, laterRefusal, memberAnswers, noAlarms } from "./checks/member-answers";
 import { sameData } from "./checks/same-data";
 import { certificateExpiries } from "./expiries";
 import type { BackupReport, ClusterConnection, MachineReports } from "./options";
@@ -96,15 +96,36 @@ export async function verifyOnce(
     });
 
     const report = reportOf(withFinalOutcomes(runs, options));
-    if (!isFinal(report) || !checks.includes(sameData)) return report;
+    if (!isFinal(report)) return report;
 
-    const comparison = await untilAborted(runCheck(sameData, context), options.signal);
-    // The report keeps the order of `checks`.
-    const allRuns = runs.toSpliced(checks.indexOf(sameData), 0, comparison);
+    if (checks.includes(sameData)) {
+      const comparison = await untilAborted(runCheck(sameData, context), options.signal);
+      // The report keeps the order of `checks`.
+      runs.splice(checks.indexOf(sameData), 0, comparison);
+    }
+    const allRuns = await untilAborted(withLaterRefusals(runs, session, context), options.signal);
     return reportOf(withFinalOutcomes(allRuns, options));
   } finally {
     await context.keys.remove();
   }
+}
+
+/**
+ * Fails `member-answers` for each member whose client port has refused a connection after its status. The check that
+ * needed the connection may only have been skipped.
+ */
+async function withLaterRefusals(
+  runs: readonly CheckRun[],
+  session: Session,
+  context: CheckContext,
+): Promise<CheckRun[]> {
+  const findings = await checkAll(context, async ({ endpoint, status }) => {
+    const answer = await status;
+    const hasRefused = !isSilent(answer) && (await session.hasRefused(endpoint));
+    return hasRefused ? laterRefusal() : checkAnswer({ endpoint, status: answer });
+  });
+  const results = findings.map((finding) => resultOf(finding, context));
+  return runs.map((run) => (run.id === memberAnswers.id ? { ...run, results } : run));
 }
 
 /** The checks that always run, because the results of the other checks depend on them. */
@@ -175,17 +196,15 @@ async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> 
   return {
     id: check.id,
     title: check.title,
-    results: findings.map(({ outcome, kind, endpoint, reason, remedy, permanent }) => ({
-      outcome,
-      kind,
-      member: context.expectation === undefined ? undefined : endpoint?.label,
-      endpoint: endpoint?.url,
-      reason,
-      remedy,
-      permanent: permanent ?? false,
-    })),
+    results: findings.map((finding) => resultOf(finding, context)),
     tookMs: performance.now() - began,
   };
+}
+
+function resultOf(finding: Finding, { expectation }: CheckContext): CheckResult {
+  const { outcome, kind, endpoint, reason, remedy, permanent = false } = finding;
+  const member = expectation === undefined ? undefined : endpoint?.label;
+  return { outcome, kind, member, endpoint: endpoint?.url, reason, remedy, permanent };
 }
 
 /**

@@ -41,7 +41,7 @@ const longestRetryMs = 15_000;
 /**
  * Waits until the cluster is healthy. Polls the members until each has a leader, then runs the health checks. Repeats
  * this until the checks pass, the timeout expires, or a failure occurs that waiting cannot fix. The expensive data
- * consistency check runs only in the last attempt.
+ * consistency check runs only in the last attempt, or again if a member refuses a connection in that attempt.
  *
  * @returns the last report, healthy or not
  * @throws UsageError if the options are wrong
@@ -62,7 +62,9 @@ export async function waitUntilHealthy(options: WaitOptions): Promise<Verificati
         attempt.isLast = cheap.verdict === "healthy" || performance.now() >= deadline || isPermanent(cheap);
         return attempt.isLast;
       });
-      if (attempt.isLast) return verified;
+      // A refusal is only found at the very end, and the member may be restarting.
+      const mayRecover = hasRefusal(verified) && !isPermanent(verified) && performance.now() < until;
+      if (attempt.isLast && !mayRecover) return verified;
 
       await pause(Math.max(0, Math.min(retryMs, until - performance.now())), options.signal);
     }
@@ -113,6 +115,11 @@ async function pollUntil(
 const isPermanent = (report: VerificationReport): boolean =>
   report.checks.some(({ results }) =>
     results.some(({ outcome, permanent }) => outcome === "failed" && permanent),
+  );
+
+const hasRefusal = (report: VerificationReport): boolean =>
+  report.checks.some(({ results }) =>
+    results.some(({ outcome, kind }) => outcome === "failed" && kind === "refused"),
   );
 
 /** Takes a member's status response, emits a progress event if its state changed, and returns whether it is healthy. */

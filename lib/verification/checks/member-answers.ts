@@ -24,13 +24,22 @@ export const memberAnswers: Check = {
   run: async ({ facts }) => (await facts).map(checkAnswer),
 };
 
-function checkAnswer({ endpoint, status }: MemberFacts): Finding {
+export function checkAnswer({ endpoint, status }: Pick<MemberFacts, "endpoint" | "status">): Finding {
   if (status.ok) return passed(`responded in ${Math.max(1, Math.round(status.tookMs))} ms`, endpoint);
 
   const { kind, message, remedy } = status.problem;
   if (isAboutUser(kind)) return passed(`responded: ${message}`, endpoint);
   return { ...failed(message, remedy, endpoint), kind };
 }
+
+/** Returns the failure for a member that has answered the status request, and has then refused a connection. */
+export const laterRefusal = (): Finding => ({
+  ...failed(
+    "responded at first, but refused a later connection",
+    `The member has stopped or restarted, or a firewall limits new connections. Run ${quotedCommand("verify")} again.`,
+  ),
+  kind: "refused",
+});
 
 export const sameCluster: Check = {
   id: "same-cluster",

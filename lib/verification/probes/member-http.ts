@@ -111,7 +111,8 @@ function ask(endpoint: Endpoint, path: string, options: HttpOptions, content?: s
       response.on("end", () => resolve({ response, body: Buffer.concat(chunks) }));
     });
 
-    call.on("error", (error) => {
+    call.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code === "ECONNREFUSED") endpoint.onRefused?.();
       // A gRPC-only port of recent etcd releases accepts the connection without a protocol (ALPN), then closes it.
       const isHungUp = !isHttpAgreed && error.message === "socket hang up";
       reject(isHungUp ? noHttp(error.message) : error);

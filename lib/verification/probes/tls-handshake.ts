@@ -44,7 +44,7 @@ export const NO_HANDSHAKE: TlsHandshake = {
  * @param connectTimeoutMs the part of `timeoutMs` for the TCP connection. @default - all of it
  */
 export function probeTls(
-  { address, serverName }: Pick<Endpoint, "address" | "serverName">,
+  { address, serverName, onRefused }: Pick<Endpoint, "address" | "serverName" | "onRefused">,
   secureContext: SecureContext,
   timeoutMs: number,
   connectTimeoutMs = timeoutMs,
@@ -95,6 +95,7 @@ export function probeTls(
 
     socket.on("error", ({ code }: NodeJS.ErrnoException) => {
       add({ error: code ?? "unknown" });
+      if (code === "ECONNREFUSED") onRefused?.();
       if (isRejection(code)) add({ answer: "refused" });
     });
     socket.on("end", () => add({ error: result.error ?? "ECONNRESET" }));

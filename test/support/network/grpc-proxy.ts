@@ -20,21 +20,31 @@ export class GrpcProxy {
   watchDelayMs = 0;
   readonly waiting: (() => Promise<void>)[] = [];
   private readonly sessions: Http2Session[] = [];
+  private readonly server = createServer();
+  private port = 0;
 
   private constructor(private readonly target: string) {}
 
   static async to(target: string): Promise<GrpcProxy> {
     const proxy = new GrpcProxy(target);
-    const server = createServer().listen(0, "127.0.0.1");
-    server.on("session", (session) => proxy.sessions.push(session));
-    server.on("stream", (stream, headers) => proxy.accept(stream, headers));
-    onTestFinished(() => {
-      proxy.disconnect();
-      server.close();
-    });
-    await once(server, "listening");
-    proxy.endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    proxy.server.on("session", (session) => proxy.sessions.push(session));
+    proxy.server.on("stream", (stream, headers) => proxy.accept(stream, headers));
+    onTestFinished(() => proxy.stop());
+    await proxy.listen();
     return proxy;
+  }
+
+  /** Starts to accept connections. After `stop()`, it uses the same port again. */
+  async listen(): Promise<void> {
+    await once(this.server.listen(this.port, "127.0.0.1"), "listening");
+    this.port = (this.server.address() as AddressInfo).port;
+    this.endpoint = `http://127.0.0.1:${this.port}`;
+  }
+
+  /** Closes all connections and refuses new ones, like a member that has exited. */
+  stop(): void {
+    this.server.close();
+    this.disconnect();
   }
 
   disconnect(): void {
