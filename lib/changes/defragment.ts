@@ -10,6 +10,7 @@ import { votersOf } from "./cluster-state";
 import { downtimeError } from "./guards";
 import { untilHealthy, type WaitOptions } from "./health";
 import { handOver, moveLeader, type Handover } from "./leadership";
+import { requireLongLeases } from "./lease-risk";
 
 export interface DefragmentedMember {
   readonly name: string;
@@ -21,6 +22,8 @@ export interface DefragmentedMember {
 
 interface DefragmentOptions extends WaitOptions {
   readonly allowDowntime: boolean;
+  /** Whether to defragment even if leases could expire meanwhile. */
+  readonly allowLeaseExpiry: boolean;
   /**
    * Whether a member is worth defragmenting.
    *
@@ -41,14 +44,16 @@ const LOG_FILE_BYTES = 64e6;
  * first hands over to another member.
  *
  * @param client is connected to all members of `connection`
+ * @throws {LeaseRiskError} if a lease could expire, and that is not allowed
  * @throws {UsageError} if the quorum needs every member, and downtime is not allowed
  * @throws {ExternalError} if the members stay unhealthy, or an endpoint seems to be a load balancer that hides members
  */
 export async function defragment(
   client: ClusterClient,
   connection: ClusterConnection,
-  { signal, onLine, timeoutMs, allowDowntime, shouldDefragment = hasFreeSpace }: DefragmentOptions,
+  { allowDowntime, allowLeaseExpiry, shouldDefragment = hasFreeSpace, ...wait }: DefragmentOptions,
 ): Promise<DefragmentedMember[]> {
+  const { signal, onLine, timeoutMs } = wait;
   const problem = "members can only be defragmented while all of them are healthy";
   const actions: Omit<Handover, "leader" | "next"> = {
     moveLeader: (to) => moveLeader(client, to),
@@ -56,6 +61,16 @@ export async function defragment(
     onLine,
   };
   const checked = await actions.untilHealthy({ timeoutMs, problem });
+
+  const members = await Promise.all(
+    client.all.map(async (member) => ({ member, status: await getStatus(member) })),
+  );
+  const leaderLast = members.toSorted((a, b) => Number(a.status.isLeader) - Number(b.status.isLeader));
+
+  // This refusal comes first, because the name of the option that overrides both only suggests an outage.
+  const voter = leaderLast.findLast(({ status }) => !status.isLearner);
+  const due = checked.filter((status) => reasonToSkip(status, shouldDefragment) === undefined);
+  if (!allowLeaseExpiry && voter !== undefined) await requireLongLeases(voter, due);
 
   const listed = (await client.hedged(listMembers)).value;
   if (failureTolerance(votersOf(listed).length) === 0) {
@@ -66,11 +81,6 @@ export async function defragment(
   }
 
   const names = new Map(listed.map(({ id, name }) => [id, name]));
-  const members = await Promise.all(
-    client.all.map(async (member) => ({ member, isLeader: (await getStatus(member)).isLeader })),
-  );
-  const leaderLast = members.toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader));
-
   const results: DefragmentedMember[] = [];
   /** The endpoint at which each member answered, by member ID. Several endpoints can lead to the same member. */
   const reached = new Map<string, string>();

@@ -10,8 +10,8 @@ export interface DefragOptions extends ConnectionOptions, Pick<ClusterOptions, "
   /** How long to wait for a healthy cluster before each member is defragmented. @default "60s" */
   readonly timeout?: string | undefined;
   /**
-   * Allows defragmenting a cluster of one or two members, although that causes an outage. A local cluster does not need
-   * this option.
+   * Allows defragmenting even if short leases could expire, or if it causes an outage of a cluster with one or two
+   * members. A local cluster needs this option only for the leases.
    *
    * @default false
    */
@@ -24,15 +24,15 @@ const DEFAULT_TIMEOUT_MS = 60_000;
  * Defragments the members one at a time, the leader last.
  *
  * @returns one result per member, in the order in which they were defragmented or skipped
- * @throws {UsageError} if the cluster would be down, without `allowDowntime`
+ * @throws {UsageError} if a lease could expire or the cluster would be down, without `allowDowntime`
  * @throws {ExternalError} if the cluster is locked, or the members are not healthy in time
  */
 export function defrag(options: DefragOptions, io: Io): Promise<DefragmentedMember[]> {
   const { timeoutMs } = timeoutOf(options, DEFAULT_TIMEOUT_MS);
   return withMembers(options, io.signal, async (client, connection, deployed) => {
-    const allowDowntime =
-      options.allowDowntime === true || (deployed !== undefined && !TRAITS[deployed.target].asks);
-    const run = () => defragment(client, connection, { ...io, timeoutMs, allowDowntime });
+    const allowLeaseExpiry = options.allowDowntime === true;
+    const allowDowntime = allowLeaseExpiry || (deployed !== undefined && !TRAITS[deployed.target].asks);
+    const run = () => defragment(client, connection, { ...io, timeoutMs, allowDowntime, allowLeaseExpiry });
     // The cluster is locked meanwhile, except with explicit endpoints, or with `outputsFile` outside of AWS.
     if (deployed === undefined) return run();
 

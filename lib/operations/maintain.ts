@@ -8,6 +8,7 @@ import { findNewerPatch, type Patch } from "../binaries/newer-patch";
 import { votersOf } from "../changes/cluster-state";
 import { defragment } from "../changes/defragment";
 import { seeVerify } from "../changes/health";
+import { LeaseRiskError } from "../changes/lease-risk";
 import { listMembers, type MemberStatus } from "../client/member-status";
 import { failureTolerance, hasManagedPki, type Cluster } from "../cluster/cluster";
 import { checksumsUrl } from "../cluster/etcd-release";
@@ -93,7 +94,7 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
     const restore = await deployment.readRestore();
     if (restore !== undefined && restore.phase !== "done") throw unfinishedRestoreError(restore);
     await run("certificates", () => renewCertificates(cluster, deployment, options, io));
-    await run("defragmentation", () => defragmentIfWorthIt(options, io));
+    await run("defragmentation", () => defragmentIfWorthIt(options, io).catch(skipForLeases));
   });
 
   await run("backup drill", () => drillLatestBackup(options, io));
@@ -194,13 +195,21 @@ function defragmentIfWorthIt(options: Options, io: Io): Promise<Result> {
       return skip("not all members are in the definition");
     }
 
-    const settings = { ...io, timeoutMs: HEALTH_TIMEOUT_MS, allowDowntime: false, shouldDefragment };
-    const results = await defragment(client, connection, settings);
+    const settings = { ...io, timeoutMs: HEALTH_TIMEOUT_MS, shouldDefragment };
+    const noRisks = { allowDowntime: false, allowLeaseExpiry: false };
+    const results = await defragment(client, connection, { ...settings, ...noRisks });
     const done = results.filter(({ skipped }) => skipped === undefined);
     const freedBytes = done.reduce((sum, { bytesBefore, bytesAfter }) => sum + bytesBefore - bytesAfter, 0);
     if (done.length === 0) return { summary: "not needed" };
     return { summary: `freed ${humanizeBytes(freedBytes)} on ${joinAnd(done.map(({ name }) => name))}` };
   });
+}
+
+/** Reports a refusal because of short leases as a skip. It does not make the file grow, as etcd reuses free pages. */
+function skipForLeases(error: unknown): Result {
+  if (!(error instanceof LeaseRiskError)) throw error;
+  const summary = `${error.message}; to accept this, run ${quotedCommand("defrag --allow-downtime")}`;
+  return { summary, isSkipped: true };
 }
 
 /**

@@ -17,7 +17,10 @@ members are checked and defragmented. A load balancer leads to only one, so the 
 `,
     )
     .option("--timeout <duration>", "how long to wait before each member until all are healthy", "60s")
-    .option("--allow-downtime", "accept the outage of a cluster with one or two members (not needed locally)")
+    .option(
+      "--allow-downtime",
+      "accept that short leases expire and, except locally, an outage with one or two members",
+    )
     .commonOptions("noLock")
     .action((options: DefragOptions) =>
       run(async (signal) => {

@@ -41,13 +41,16 @@ const raiseQuotaRemedy = (): string =>
 const compactCommand = (revision: bigint): string =>
   quotedCommand(`etcdctl compact ${revision} --physical --command-timeout=10m`);
 
+/** The advice for a refusal of `defrag`. It is always shown, because the checks read no leases. */
+const IF_LEASES_ARE_SHORT = "If short leases could expire meanwhile, defrag requires --allow-downtime.";
+
 export const databaseSize: Check = {
   id: "database-size",
   title: "database size",
   run: async (context) => {
     // All members get the same advice, because the history is compacted once for the cluster.
     const revision = latestRevision(respondingMembers(await context.facts));
-    const remedy = `Run ${compactCommand(revision)}, then ${quotedCommand("defrag")}. If that is not enough, ${raiseQuotaRemedy()}. At the quota, etcd refuses writes.`;
+    const remedy = `Run ${compactCommand(revision)}, then ${quotedCommand("defrag")}. ${IF_LEASES_ARE_SHORT} If the file stays too large, ${raiseQuotaRemedy()}. At the quota, etcd refuses writes.`;
     return checkEachByMetrics(context, (metrics, status) => {
       const quotaBytes = metrics.value("etcd_server_quota_backend_bytes");
       return skipIfFull(status) ?? checkSize(status.dbSizeBytes, quotaBytes, remedy);
@@ -136,6 +139,6 @@ export function checkFragmentation({
   if (freePercent < warnAtFreePercent || dbSizeBytes < smallestDbSizeBytes) return passed(reason);
   return warned(
     reason,
-    `Run ${quotedCommand("defrag")}. A member does not respond while it is being defragmented.`,
+    `Run ${quotedCommand("defrag")}. A member does not respond while it is being defragmented. ${IF_LEASES_ARE_SHORT}`,
   );
 }
