@@ -27,7 +27,7 @@ export async function benchSsh(rounds: number): Promise<string[][]> {
       times.script.push(await timeOf(lab.start([...script, ...members]).result));
     });
     await onEmptyMachines(async (lab) => {
-      times.up.push(await timeCli(lab, "up"));
+      times.up.push(await timeCli(lab, "up", "--yes"));
       times.verify.push(await timeCli(lab, "verify"));
     });
   }
