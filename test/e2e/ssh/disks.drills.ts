@@ -206,7 +206,7 @@ describe("disks", OPTIONS, () => {
     await expectVoters(lab, ["etcd01", "etcd02"]);
 
     await unmountDisk(lab, "etcd02");
-    const output = await lab.succeeds("down", "--yes", "--delete-data", "--delete-backups");
+    const output = await lab.succeeds("down", "--yes", "--delete-data");
     expect(output).toContain("etcd02: uninstalled etcd; its data remains on the disk of /var/lib/etcd");
     expect(await onAll("ls /etc/etcd 2>/dev/null || :")).toEqual(["", "data-mount", "data-mount"]);
   });
@@ -218,6 +218,7 @@ describe("disks", OPTIONS, () => {
       expect(output).toMatch(problemRow(name, "an earlier member has left its data"));
       await lab.on(name, sudoCommands(output)[0]!);
     }
+    await onAll("rm -rf /var/backups/etcd/prod");
     await up(lab);
   });
 
