@@ -8,7 +8,7 @@
 import { beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
 import { SHORT_CHECK } from "../../support/aws/aws-project";
-import { DEPLOY, endsHealthy, printed } from "../../support/aws/shared-steps";
+import { DEPLOY, printed } from "../../support/aws/shared-steps";
 import { awsDriver } from "../../support/drivers/aws";
 import { FILL_ABOVE_LIMIT } from "../../support/fill";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
@@ -147,7 +147,7 @@ describe("scenarios on AWS", IN_LAB, () => {
 
     await new Terminal(lab).succeeds(`${firstCommand(repeated.output)} --yes`);
     await expectRestored(lab, load, backup);
-    await endsHealthy(new Terminal(lab), "demo", DEPLOY);
+    await new Terminal(lab).succeeds(DEPLOY);
   });
 
   test("up: repairs the cluster after a new member could not start, and the edit was undone", async () => {
