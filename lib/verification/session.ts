@@ -42,10 +42,10 @@ export async function withSession<T>(
   if (options.signal !== undefined) setMaxListeners(0, options.signal);
 
   const refusingUrls = new Set<string>();
-  const endpoints = parseEndpoints(options).map((endpoint) => ({
-    ...endpoint,
-    onRefused: () => void refusingUrls.add(endpoint.url),
-  }));
+  // A copy of an endpoint would keep its first address, even if the route changes.
+  const endpoints = parseEndpoints(options).map((endpoint) =>
+    Object.assign(endpoint, { onRefused: () => void refusingUrls.add(endpoint.url) }),
+  );
   const { tls, user, privateNetwork = false } = options;
   const probeOptions = { tls, tlsContexts: new TlsContexts(tls), callTimeoutMs, privateNetwork };
   const connection = { tls, user, callTimeoutMs: () => callTimeoutMs };
