@@ -90,6 +90,13 @@ describe("etcd-backup.service", { timeout: STEP_MS, skip: labProblem() !== undef
     expect(await backups()).not.toContain(expired);
   });
 
+  test("deletes no backup to make room for those that are dated in the future", async () => {
+    const kept = await addBackups(daysAgo(6, 2), 1024);
+    await addBackups(["60 days", "61 days"], 4096);
+    await runJob();
+    expect(await backups()).toEqual(expect.arrayContaining(kept));
+  });
+
   test("backup take: is the latest backup for all commands", async () => {
     await runJob();
     await etcdctl(lab, "put", "colour", "green");
