@@ -39,8 +39,11 @@ export async function requireLongLeases(
     const seconds = Math.min(...(await Promise.all(batch.map(({ ID }) => grantedSeconds(voter.member, ID)))));
     if (seconds < safeSeconds) {
       throw new LeaseRiskError(
-        `a lease of ${seconds} s could expire, and delete its keys, while a member copies ${humanizeBytes(bytes)}`,
-        { remedy: "to accept this, run the same command with --allow-downtime" },
+        `a lease of ${seconds} s could expire while a member copies ${humanizeBytes(bytes)}, which would delete its keys`,
+        {
+          remedy:
+            "stop the applications that hold such leases\nto accept the loss instead, run the same command with --allow-downtime",
+        },
       );
     }
   }

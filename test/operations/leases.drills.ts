@@ -24,7 +24,9 @@ test("maintain: keeps a key with a short lease, and names the command that defra
   expect(advice).toContain("defrag requires --allow-downtime");
   const refused = await project.run(commandsIn(advice)[0]!);
   expect(refused.code, refused.output).toBe(2);
-  expect(refused.stderr).toMatch(/a lease of 5 s .*\n.*run the same command with --allow-downtime/);
+  expect(refused.stderr).toMatch(
+    /a lease of 5 s .*\n.*stop the applications.*\n.*run the same command with --allow-downtime/,
+  );
 
   expect(commandsIn(skip)).toEqual([["defrag", "--allow-downtime"]]);
   expect((await project.succeeds(...commandsIn(skip)[0]!)).match(/ → /g)).toHaveLength(3);

@@ -12,7 +12,7 @@ import { WAIT } from "../../support/timeouts";
 /** With this much data in use, leases are safe from about 6 s. */
 const IN_USE_MB = 190;
 const SHORT_SECONDS = 5;
-export const RISK = /a lease of 5 s could expire, and delete its keys, while a member copies \d+ MB/;
+export const RISK = /a lease of 5 s could expire while a member copies \d+ MB, which would delete its keys/;
 
 export function connectTo(endpoints: readonly string[], tls: TlsOptions | undefined): MemberClient {
   const client = ClusterClient.open({ endpoints, tls, callTimeoutMs: 120_000 });
