@@ -1,7 +1,7 @@
 /** An empty cluster must not start beside its backups: it would look healthy, and its own would replace them. */
 import { commandFor } from "../common/advice";
-import { ExternalError, type Diagnostic } from "../common/errors";
-import { backupName, type Backup, type BackupStore } from "./backup";
+import { ExternalError } from "../common/errors";
+import { backupName, type Backup, type BackupProblem, type BackupStore } from "./backup";
 import { formatTime, isInFuture, oldestFirst } from "./select";
 
 /**
@@ -17,10 +17,10 @@ export function restoreLatestAdvice(backups: readonly Backup[]): string | undefi
 }
 
 /** Returns what to report for a cluster without data; undefined if none of its backups has keys. */
-export async function missingDataProblem(store: BackupStore): Promise<Diagnostic | undefined> {
+export async function missingDataProblem(store: BackupStore): Promise<BackupProblem | undefined> {
   const remedy = restoreLatestAdvice((await oldestFirst(store)).filter(({ keys }) => keys > 0));
   if (remedy === undefined) return undefined;
-  return { message: "no member has data, but this cluster has backups", remedy };
+  return { message: "no member has data, but this cluster has backups", remedy, isFailure: true };
 }
 
 /**

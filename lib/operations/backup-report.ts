@@ -6,6 +6,7 @@ import type { ConnectionOptions } from "../connection/connect";
 import { definitionOf } from "../project/definition-file";
 import { deployedOn, targetOf } from "../targets";
 import type { VerifyOptions } from "../verification";
+import type { MachineReports } from "../verification/options";
 
 /** Time limit for reading the backups, so that a hung network share cannot block `verify`. */
 const TIMEOUT_MS = 60_000;
@@ -44,11 +45,13 @@ export function backupsToVerify(
     }
 
     const open = { deployed, timeoutMs: TIMEOUT_MS };
-    const reading = (await targetOf(cluster)).withBackups(open, io, async (store, machines) => ({
-      ...(await reportBackups(store, TRAITS[target].hasHourlyBackups, signal)),
-      machines,
-    }));
-    return untilAborted(reading, signal);
+    let machines: MachineReports["machines"];
+    const reading = (await targetOf(cluster)).withBackups(open, io, async (store, inspected) => {
+      machines = inspected;
+      return { ...(await reportBackups(store, TRAITS[target].hasHourlyBackups, signal)), machines };
+    });
+    // The disks are checked even if the backups cannot be read.
+    return untilAborted(reading, signal).catch((backupError: unknown) => ({ machines, backupError }));
   };
 
   let report: ReturnType<typeof read> | undefined;

@@ -90,6 +90,8 @@ export interface BackupReport extends MachineReports {
 export interface MachineReports {
   /** The running members whose machines were inspected over SSH. @default - none */
   readonly machines?: readonly MachineReport[] | undefined;
+  /** Why the backups could not be read. @default - there was no error */
+  readonly backupError?: unknown;
 }
 
 /** What was found on the machine of a running member. */

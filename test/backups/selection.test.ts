@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { restoredRevision } from "../../lib/backups/revision";
 import { parseTime, selectBackup } from "../../lib/backups/select";
@@ -26,7 +26,8 @@ test.each(["", "yesterday", "25:00", "2026-02-30T10:00", "2026-13-01T10:00"])(
 );
 
 test("backups: only complete, regular backups are selected by time", async () => {
-  const store = new LocalBackupStore(inEmptyFolder());
+  const store = new LocalBackupStore(`${inEmptyFolder()}/demo`);
+  mkdirSync(store.location);
   const name = (hour: number): string => `20241225T${hour}0500Z_r${hour}_k1_v3.6.14_my_etcd.0.db.gz`;
   for (const file of [
     name(10),
@@ -36,7 +37,7 @@ test("backups: only complete, regular backups are selected by time", async () =>
     `${name(14)}.part`,
     name(15).replace("2024", "2099"),
   ])
-    writeFileSync(file, "");
+    writeFileSync(`${store.location}/${file}`, "");
   expect(await selectBackup(store, {})).toMatchObject({ revision: 11, member: "my_etcd.0" });
   expect(await selectBackup(store, { at: parseTime("2024-12-25T11:04") })).toMatchObject({ revision: 10 });
   await expect(selectBackup(store, { at: parseTime("2024-12-25T10:04") })).rejects.toThrow("or earlier");

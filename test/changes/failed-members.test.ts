@@ -133,7 +133,7 @@ test("leaderAndFollowers: the higher term decides only a tie", () => {
 
 /** Takes a backup of etcd-1. By default, `restore` only selects the kind `regular`. */
 async function kindOfBackup(): Promise<string> {
-  const store = new LocalBackupStore(`${inEmptyFolder()}/backups`);
+  const store = new LocalBackupStore(`${inEmptyFolder()}/demo`);
   const etcdPath = (await defaultEtcd()).etcd;
   const tools = await findLocalTools(local({ local: { etcdPath } }), progress.signal);
   const connection = { endpoints: cluster.endpoints.slice(0, 1), callTimeoutMs: 5000 };

@@ -24,7 +24,7 @@ test(".cdktf-etcd: ignores itself in Git, whichever step writes to it first", as
   for (const write of [
     () => withClusterLock(".cdktf-etcd/demo", () => Promise.resolve()),
     () => placeFile("mine", resolve(".cdktf-etcd/tarballs/etcd.tar.gz")),
-    () => new LocalBackupStore(".cdktf-etcd/demo.backups").add("mine", facts),
+    () => new LocalBackupStore(".cdktf-etcd/demo").add("mine", facts),
   ]) {
     mkdirSync(".cdktf-etcd");
     writeFileSync(".cdktf-etcd/db", "");

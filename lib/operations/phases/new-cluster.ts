@@ -1,12 +1,12 @@
 /** Looks for signs that a cluster without data is not new, before `up` creates it empty. */
-import { existsSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { existsSync, realpathSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { refuseEmptyCluster } from "../../backups/empty-cluster";
 import { TRAITS } from "../../cluster/traits";
 import { quotedCommand } from "../../common/advice";
 import { UsageError } from "../../common/errors";
 import { definitionFile } from "../../project/definition-file";
-import { stateDirOf } from "../../project/folders";
+import { backupsDirOf, stateDirOf } from "../../project/folders";
 import { readLocalRecord } from "../../project/local-record";
 import { NO_WORK } from "../../targets/target";
 import type { ChangeContext, PhaseWork } from "./phase";
@@ -21,13 +21,15 @@ import type { ChangeContext, PhaseWork } from "./phase";
 export async function newCluster({ cluster, deployment, options }: ChangeContext): Promise<PhaseWork> {
   if (deployment.isNew !== true) return NO_WORK;
 
-  const { isOnThisMachine } = TRAITS[cluster.target];
-  if (isOnThisMachine) refuseOtherFolder(cluster.name, definitionFile(options));
   await refuseEmptyCluster(deployment.backups());
+  if (TRAITS[cluster.target].isOnThisMachine) {
+    refuseOtherFolder(cluster.name, definitionFile(options));
+    return NO_WORK;
+  }
 
   // New machines show nothing of a cluster that has run on others.
   const { pkiFolder } = cluster.tls ?? {};
-  if (isOnThisMachine || pkiFolder === undefined || !existsSync(pkiFolder)) return NO_WORK;
+  if (pkiFolder === undefined || !existsSync(pkiFolder)) return NO_WORK;
 
   const summary = [
     `create an EMPTY cluster, although ${pkiFolder} already exists`,
@@ -36,12 +38,16 @@ export async function newCluster({ cluster, deployment, options }: ChangeContext
   return { ...NO_WORK, summary };
 }
 
-/** Throws if a local cluster of this name has run beside its definition, or in a parent of the current folder. */
+/** Throws if a local cluster of this name has members or backups beside or above its definition, or above here. */
 function refuseOtherFolder(name: string, definition: string): void {
-  const folder = [dirname(resolve(definition)), ...parentsOf(process.cwd())].find((candidate) => {
-    const { members = [] } = readLocalRecord(join(candidate, stateDirOf(name))) ?? {};
-    return members.length > 0;
-  });
+  const hasCluster = (folder: string): boolean => {
+    const stateDir = join(folder, stateDirOf(name));
+    const { members = [] } = readLocalRecord(stateDir) ?? {};
+    return members.length > 0 || existsSync(backupsDirOf(stateDir));
+  };
+  const here = process.cwd();
+  const candidates = [realpathSync(dirname(definition)), here].flatMap(withParents);
+  const folder = candidates.find((candidate) => candidate !== here && hasCluster(candidate));
   if (folder === undefined) return;
 
   throw new UsageError(`cluster ${name} has no data in this folder, but in ${folder}`, {
@@ -50,7 +56,7 @@ function refuseOtherFolder(name: string, definition: string): void {
   });
 }
 
-function parentsOf(folder: string): string[] {
+function withParents(folder: string): string[] {
   const parent = dirname(folder);
-  return parent === folder ? [] : [parent, ...parentsOf(parent)];
+  return parent === folder ? [folder] : [folder, ...withParents(parent)];
 }

@@ -19,16 +19,24 @@ import {
   parseBackupName,
   type Backup,
   type BackupFacts,
+  type BackupProblem,
   type BackupStore,
   type Restore,
 } from "../../backups/backup";
+import { missingDataProblem } from "../../backups/empty-cluster";
 import { parseJson } from "../../common/parse-json";
 import { makePrivateFolder } from "../../common/private-folder";
 import { flushLargeFile, flushToDisk, replaceFile } from "../../common/replace-file";
+import { backupsDirOf } from "../../project/folders";
+import { hasNoData } from "./no-data";
 
 /** The backups of a local cluster. They are taken on request, and never pruned. */
 export class LocalBackupStore implements BackupStore {
-  constructor(readonly location: string) {}
+  readonly location: string;
+
+  constructor(private readonly stateDir: string) {
+    this.location = backupsDirOf(stateDir);
+  }
 
   list(): Promise<Backup[]> {
     const names = existsSync(this.location) ? readdirSync(this.location) : [];
@@ -62,6 +70,11 @@ export class LocalBackupStore implements BackupStore {
       rmSync(part, { force: true });
     }
     return { ...facts, id, sizeBytes: statSync(id).size };
+  }
+
+  async problems(): Promise<BackupProblem[]> {
+    const missingData = hasNoData(this.stateDir) ? await missingDataProblem(this) : undefined;
+    return missingData === undefined ? [] : [missingData];
   }
 }
 

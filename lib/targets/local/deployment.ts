@@ -29,8 +29,8 @@ import { discardPrepared, LocalBackupStore, readRestore } from "./backups";
 import { LOCK_FILE } from "./cluster-lock";
 import { currentEtcd } from "./current-etcd";
 import { findEtcd } from "./find-etcd";
-import { isNewCluster } from "./is-new";
 import { LocalMachines, stopMembers } from "./machines";
+import { hasDataOnDisk } from "./no-data";
 import { databasesOf, memberFolder, membersFolder } from "./process/member-folder";
 import { checkPorts } from "./process/ports";
 import { stopProcess } from "./process/stop";
@@ -53,11 +53,11 @@ export class LocalDeployment implements Deployment {
   }
 
   get isNew(): boolean {
-    return isNewCluster(this.stateDir);
+    return this.savedMembers.length === 0 && !hasDataOnDisk(this.stateDir);
   }
 
   backups(): BackupStore {
-    return new LocalBackupStore(backupsDirOf(this.stateDir));
+    return new LocalBackupStore(this.stateDir);
   }
 
   readRestore(): Promise<Restore | undefined> {

@@ -9,7 +9,7 @@ import { stateFileName, type LocalCluster } from "../../cluster/cluster";
 import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
 import { CdktfEtcdError } from "../../common/errors";
 import { protectFolder } from "../../common/private-folder";
-import { backupsDirOf, stateDirOf } from "../../project/folders";
+import { stateDirOf } from "../../project/folders";
 import type { Io } from "../../project/io";
 import { outputsFile, readLocalRecord, readOutputs } from "../../project/local-record";
 import { selectMembers } from "../../project/options";
@@ -22,9 +22,9 @@ import { withClusterLock } from "./cluster-lock";
 import { currentEtcd } from "./current-etcd";
 import { LocalDeployment } from "./deployment";
 import { findEtcd, findLocalTools } from "./find-etcd";
-import { isNewCluster } from "./is-new";
 import { readLog } from "./logs";
 import { LocalMachines } from "./machines";
+import { hasNoData } from "./no-data";
 import { memberFolder } from "./process/member-folder";
 import { refuseTakenEndpoints } from "./process/ports";
 import { readRecords } from "./process/record";
@@ -47,8 +47,8 @@ export class LocalTarget implements DeploymentTarget {
     await refuseTakenEndpoints(stateDir);
     const outputs = readOutputs(stateDir);
     // The usual advice for a cluster that is not deployed is `up`.
-    if (outputs === undefined && isNewCluster(stateDir)) {
-      await refuseEmptyCluster(new LocalBackupStore(backupsDirOf(stateDir)));
+    if (outputs === undefined && hasNoData(stateDir)) {
+      await refuseEmptyCluster(new LocalBackupStore(stateDir));
     }
     return outputs;
   }
@@ -66,7 +66,7 @@ export class LocalTarget implements DeploymentTarget {
   }
 
   withBackups<T>(_options: OpenOptions, _io: Io, use: (store: BackupStore) => Promise<T>): Promise<T> {
-    return use(new LocalBackupStore(backupsDirOf(this.stateDir)));
+    return use(new LocalBackupStore(this.stateDir));
   }
 
   logs(request: LogRequest): Promise<MemberLog[]> {

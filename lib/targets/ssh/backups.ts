@@ -182,7 +182,7 @@ export class SshBackupStore implements BackupStore {
   async problems(): Promise<BackupProblem[]> {
     const { cluster, wanted, hasNoData } = this.fleet;
     const missingData = hasNoData ? await missingDataProblem(this) : undefined;
-    if (missingData !== undefined) return [{ ...missingData, isFailure: true }];
+    if (missingData !== undefined) return [missingData];
 
     const listings = await this.read();
     if (cluster.etcd.backup?.copyCommand !== undefined) {

@@ -11,6 +11,7 @@ export interface DataDisk {
 
 /** The room that etcd needs besides a second database: four more files of its write-ahead log. */
 const LOG_RESERVE_BYTES = 256e6;
+const SEE_GUIDE = "see docs/ssh.md#move-to-a-faster-disk";
 
 /** Parses what the shell function `inspect_disk` reports. */
 export function parseDataDisk({ dataDisk = "" }: Facts): DataDisk {
@@ -26,7 +27,7 @@ export function diskProblem(name: string, disk: DataDisk, databaseBytes: number)
   if (disk.isInMemory) {
     return {
       message: `the data of ${name} is on a RAM disk, which a reboot empties`,
-      remedy: "Move one member at a time to a disk: see docs/ssh.md#move-to-a-faster-disk.",
+      remedy: `Move one member at a time to a disk: ${SEE_GUIDE}.`,
     };
   }
 
@@ -35,7 +36,7 @@ export function diskProblem(name: string, disk: DataDisk, databaseBytes: number)
   if (disk.freeBytes < neededBytes) {
     return {
       message: `the disk of ${name} has only ${humanizeBytes(disk.freeBytes)} free, and etcd exits when it is full`,
-      remedy: `Make room for ${humanizeBytes(neededBytes)}. You can ${DELETE_OLD_DATA}.`,
+      remedy: `Make room for ${humanizeBytes(neededBytes)}. You can ${DELETE_OLD_DATA}, or move to a larger disk: ${SEE_GUIDE}.`,
     };
   }
   return undefined;

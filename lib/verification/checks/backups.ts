@@ -30,14 +30,12 @@ export const latestBackup: Check = {
 };
 
 async function checkBackups(context: CheckContext): Promise<Finding[]> {
-  let report: BackupReport | MachineReports | undefined;
-  try {
-    report = await context.backups?.();
-  } catch (error) {
+  const report = await context.backups?.().catch((backupError: unknown): MachineReports => ({ backupError }));
+  if (report?.backupError !== undefined) {
     return [
       warned(
         // A reason is printed as a paragraph, and the rest of an error may be a table or a list.
-        `cannot read the backups: ${reasonOf(error).replace(/:?\n.*/s, "")}`,
+        `cannot read the backups: ${reasonOf(report.backupError).replace(/:?\n.*/s, "")}`,
         `Run ${quotedCommand("backup")} for details. Without access to them, use --skip snapshot-age.`,
       ),
     ];

@@ -36,7 +36,11 @@ describe("a local cluster without data", { timeout: SLOW_MS }, () => {
 
   test.each([
     ["a parent folder", "mkdir -p sub/sub; cp cluster.yaml sub/sub; cd sub/sub; $CLI up", "sub/sub"],
-    ["the definition's folder", 'file=$PWD/cluster.yaml; cd "$OTHER"; $CLI up --cluster "$file"', undefined],
+    [
+      "a folder above the definition",
+      'file=$PWD/sub/sub/cluster.yaml; cd "$OTHER"; $CLI up --cluster "$file"',
+      undefined,
+    ],
   ])("up: names %s that has the data, and creates no CAs", async (_where, line, subfolder) => {
     const other = await CliProject.create();
     await project.succeeds("down");
@@ -51,14 +55,16 @@ describe("a local cluster without data", { timeout: SLOW_MS }, () => {
     expect(await succeeds(project.shell(line))).toContain("cluster other on this machine is healthy");
   });
 
-  test("up: does not advise an older backup while a member runs with deleted files", async () => {
+  test("up: refuses other ports, too, while a member still runs with deleted files", async () => {
     await project.succeeds("up");
     await putKept(project);
     await takeBackup();
     rmSync(project.stateDir, { recursive: true });
-    const output = await refusal("$CLI up");
-    expect(output).toContain("a member still runs with deleted files");
-    expect(output).not.toContain("restore");
+    await project.define({
+      members: 1,
+      local: { clientPort: project.firstPort + 2, peerPort: project.firstPort + 3 },
+    });
+    expect(await refusal("$CLI up")).toContain("this cluster has backups");
     await project.succeeds("down");
   });
 
@@ -86,8 +92,22 @@ describe("a local cluster without data", { timeout: SLOW_MS }, () => {
     await expectKept(project, "etcd-0");
   });
 
-  test("up: starts empty after either printed step, which keeps the backups", async () => {
+  test("verify: prints the restore command if only the members' folder is deleted", async () => {
+    await project.signal("etcd-0", "SIGKILL");
+    rmSync(join(project.stateDir, "members"), { recursive: true });
+    expect(await refusal("$CLI verify", 1)).toMatch(/restore\s+--from\s+\S+_k[1-9]/);
+    await project.succeeds("down");
+    expect(await refusal("$CLI verify")).toMatch(/restore --from \S+_k[1-9]/);
+  });
+
+  test("up: names a parent folder that has only the backups", async () => {
     await project.succeeds("down", "--delete-data");
+    expect(await refusal("cd sub; $CLI up --cluster ../cluster.yaml", 2)).toContain(
+      "has no data in this folder",
+    );
+  });
+
+  test("up: starts empty after either printed step, which keeps the backups", async () => {
     const [, folder = ""] = /rename the folder (\S+), or change name/.exec(await refusal("$CLI up")) ?? [];
     const before = readdirSync(at(folder));
 

@@ -75,6 +75,15 @@ describe("three machines", { timeout: 3 * STEP_MS, skip: labProblem() !== undefi
     expect(await unhealthy()).toContain(IN_MEMORY);
   });
 
+  test("verify: fails for a RAM disk even if it cannot read the backups", async () => {
+    const folder = "/var/backups/etcd/prod";
+    // Each machine has a different, intact copy of the latest backup.
+    const name = await lab.on("etcd01", "date -u +%Y%m%dT%H%M%SZ_r999_k1_v3.7.3_etcd01.db.gz");
+    await onAll(`head -c 100 /dev/urandom | gzip >${folder}/${name}`);
+    expect(await unhealthy()).toMatch(new RegExp(`(?=[^]*cannot read the backups)[^]*${IN_MEMORY}`));
+    await onAll(`rm ${folder}/${name}`);
+  });
+
   test("verify: fails for a nearly full disk, until there is as much room as it advises", async () => {
     await leaveFree(100e6);
     const output = await unhealthy();
