@@ -1,25 +1,11 @@
-/** What a restore changes about authentication, which is part of the data. */
+/** Reads the present users, and describes what a restore changes about them. */
 import { rmSync } from "node:fs";
-import { Reader } from "protobufjs/minimal";
 import { isAuthEnabled, ROOT } from "../client";
 import { joinAnd, joinOr, quoteForShell } from "../common/messages";
-import { readBucket } from "./database-format";
+import { authenticationOf, readAuthentication, type Authentication, type User } from "./auth-buckets";
 import { saveSnapshotOf } from "./save-snapshot";
 import { temporaryFile, type Workspace } from "./snapshot-file";
 import type { SourceMember } from "./take";
-
-interface User {
-  /** Hash of the user's password; empty without a password. */
-  readonly passwordHash: string;
-  readonly roles: readonly string[];
-}
-
-export interface Authentication {
-  readonly isEnabled: boolean;
-  readonly users: ReadonlyMap<string, User>;
-  /** Maps each role's name to its encoded permissions, which are only compared for equality. */
-  readonly roles: ReadonlyMap<string, string>;
-}
 
 /** The etcd login of the person who runs the restore. Used to warn them if the backup would lock them out. */
 export interface Operator {
@@ -36,38 +22,6 @@ export interface Operator {
 }
 
 /**
- * Reads etcd's auth state from a database file: its users, its roles, and whether authentication is enabled. The bbolt
- * buckets are defined in https://github.com/etcd-io/etcd/blob/release-3.6/server/storage/schema/bucket.go.
- */
-export async function readAuthentication(file: string): Promise<Authentication> {
-  const read = async <T>(bucket: string, decode: (value: Buffer) => T): Promise<Map<string, T>> =>
-    new Map(
-      [...(await readBucket(file, bucket))].map(([key, value]) => [
-        Buffer.from(key, "latin1").toString(),
-        decode(value),
-      ]),
-    );
-  return {
-    isEnabled: (await readBucket(file, "auth")).get("authEnabled")?.[0] === 1,
-    users: await read("authUsers", decodeUser),
-    roles: await read("authRoles", (value) => value.toString("hex")),
-  };
-}
-
-/**
- * Decodes the message `User` of https://github.com/etcd-io/etcd/blob/release-3.6/api/authpb/auth.proto. All its fields
- * are length-delimited.
- */
-function decodeUser(value: Buffer): User {
-  const fields: (readonly [number, string])[] = [];
-  for (const reader = Reader.create(value); reader.pos < reader.len;) {
-    fields.push([reader.uint32() >>> 3, reader.string()]);
-  }
-  const field = (wanted: number): string[] => fields.flatMap(([id, text]) => (id === wanted ? text : []));
-  return { passwordHash: field(2).join(), roles: field(3) };
-}
-
-/**
  * Reads the current etcd users and roles from a running member, normally by downloading a snapshot of its database.
  * etcd's auth API is not enough, because it omits password hashes and needs a quorum.
  *
@@ -80,7 +34,7 @@ export async function presentAuthentication(
 ): Promise<Authentication | undefined> {
   if (hasQuorum && !(await isAuthEnabled(client))) {
     const { users } = await client.call(({ auth }, call) => auth.userList(call));
-    if (users.length === 0) return { isEnabled: false, users: new Map(), roles: new Map() };
+    if (users.length === 0) return authenticationOf({});
   }
 
   const file = temporaryFile(workspace);
@@ -104,11 +58,13 @@ export const listOf = (names: readonly string[]): string => joinAnd(names.toSort
  *
  * @param present the cluster's auth state before the restore; undefined if it is unknown
  * @param managed users that the restore creates if they are missing
+ * @param verb `would` for the changes of a restore that is not planned
  */
 export function describeChanges(
   present: Authentication | undefined,
   restored: Authentication,
   managed: readonly string[],
+  verb: "will" | "would" = "will",
 ): string[] {
   const users = [...new Set([...restored.users.keys(), ...managed])];
   const state = restored.isEnabled ? "on" : `off: ${OPEN_ACCESS_WARNING}`;
@@ -124,18 +80,20 @@ export function describeChanges(
     );
   const returning = [...restored.users.keys()].filter((name) => !present.users.has(name));
   const changes = {
-    "users that will be deleted": [...present.users.keys()].filter((name) => !users.includes(name)),
-    "users that will come back": returning.filter((name) => !isRootIn(restored, name)),
-    "users that will come back with the role root": returning.filter((name) => isRootIn(restored, name)),
-    "users that will have the password in the backup": differing(({ passwordHash }) => passwordHash),
-    "users that will have different roles": differing(({ roles }) => roles.join()),
-    "roles that will have different permissions": [...restored.roles].flatMap(([name, permissions]) =>
+    [`users that ${verb} be deleted`]: [...present.users.keys()].filter((name) => !users.includes(name)),
+    [`users that ${verb} come back`]: returning.filter((name) => !isRootIn(restored, name)),
+    [`users that ${verb} come back with the role root`]: returning.filter((name) => isRootIn(restored, name)),
+    [`users that ${verb} have the password in the backup`]: differing(({ passwordHash }) => passwordHash),
+    [`users that ${verb} have different roles`]: differing(({ roles }) => roles.join()),
+    [`roles that ${verb} have different permissions`]: [...restored.roles].flatMap(([name, permissions]) =>
       (present.roles.get(name) ?? permissions) === permissions ? [] : name,
     ),
   };
 
   const lines: string[] = [];
-  if (present.isEnabled !== restored.isEnabled) lines.push(`warning: authentication will be turned ${state}`);
+  if (present.isEnabled !== restored.isEnabled) {
+    lines.push(`warning: authentication ${verb} be turned ${state}`);
+  }
   for (const [title, names] of Object.entries(changes)) {
     if (names.length > 0) lines.push(`${title}: ${listOf(names)}`);
   }

@@ -109,6 +109,22 @@ export interface Restore {
    * - `switching`: the data directories are being swapped, so some members may already have the restored data.
    */
   readonly phase: "stopping" | "switching" | "done";
+  /** Whether `up` has canceled the restore in the phase `stopping`, by starting the members with their old data. */
+  readonly isCanceled?: boolean | undefined;
+  /** When the restore ended or, until then, began, as ISO 8601. @default - the time that `revision` stands for */
+  readonly time?: string | undefined;
+  /** Name of the backup that the last finished restore before this one used. */
+  readonly lastFinished?: string | undefined;
+  /** Whether the users of the backup were asked for, with `--with-users` or by undoing a restore. @default false */
+  readonly withUsers?: boolean | undefined;
+  /** Whether the users and roles stay as they were before the restore. @default false */
+  readonly keepsUsers?: boolean | undefined;
+  /** Name of a backup with the users that stay, for a run that resumes the restore when the members are stopped. */
+  readonly usersIn?: string | undefined;
+  /** Whether the restore changes the users, so that its undo has to bring back the earlier ones. @default true */
+  readonly replacesUsers?: boolean | undefined;
+  /** Whether authentication must be on afterwards, even if the backup has none. @default false */
+  readonly keepsAuth?: boolean | undefined;
   /**
    * Whether an earlier restore was interrupted while swapping the data directories, and this restore replaces it. In
    * that case, the members may start out with different data.
@@ -160,6 +176,8 @@ export interface StoppedMember {
   readonly state: StopState;
   /** The member's database; undefined if it has none. */
   readonly database: OldDatabase | undefined;
+  /** The revision of the member's users; undefined if authentication is off, or its machine does not report it. */
+  readonly authRevision?: number | undefined;
 }
 
 // A leftover `member/wal/*.tmp` file shows a kill, because etcd deletes that file on a clean shutdown (`filePipeline`
@@ -201,8 +219,8 @@ export interface RestoreMachines {
   prepare(restore: Restore, snapshot: Snapshot): Promise<void>;
   /**
    * Stops all members, the leader last, including members that are no longer in the definition. Returns how each one
-   * shut down, and its last revision. To keep the outage short, implementations must find that revision without
-   * scanning the whole database.
+   * shut down, and its last revisions. To keep the outage short, implementations must find these without scanning the
+   * whole database.
    */
   stop(restore: Restore): Promise<readonly StoppedMember[]>;
   /**

@@ -1,17 +1,36 @@
 /**
- * Reads the small buckets of a database, which no program of etcd prints without a user. The layout is in
- * https://github.com/etcd-io/bbolt/tree/main/internal/common.
+ * Reads and replaces the small buckets of a database, which no program of etcd does without a running member and a
+ * user. The layout is in https://github.com/etcd-io/bbolt/tree/main/internal/common.
  */
 import { createReadStream } from "node:fs";
+import { appendFile, open, truncate } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
+import { ExternalError } from "../common/errors";
+
+/** The keys of a bucket, decoded as Latin-1, with their values. */
+export type Entries = ReadonlyMap<string, Buffer>;
 
 /** Byte offsets of the fields in a bbolt meta page. A database file starts with two meta pages. */
-const META = { pageSize: 24, rootPage: 32, pageCount: 56, transaction: 64, end: 72 };
+const META = {
+  start: 16,
+  pageSize: 24,
+  rootPage: 32,
+  freelist: 48,
+  pageCount: 56,
+  transaction: 64,
+  checksum: 72,
+  end: 80,
+};
 /** Byte offsets of the fields in a bbolt page header. */
 const PAGE = { flags: 8, count: 10, overflow: 12, elements: 16 };
 /** Byte offsets of the fields in a bbolt page element, which locates one key and its value or child page. */
 const ELEMENT = { position: 4, keySize: 8, valueSize: 12, child: 8, end: 16 };
 const BRANCH_FLAG = 1;
+const LEAF_FLAG = 2;
+/** The flag of a leaf element whose value is a bucket. */
+const BUCKET_FLAG = 1;
+/** The most elements that bbolt accepts in a page. */
+const MAX_ELEMENTS = 0xfffe;
 /**
  * Byte offset at which the contents of an inline bbolt bucket start, right after the bucket's header. An inline bucket
  * is one too small for a page of its own, so its header has the root page ID 0.
@@ -29,19 +48,107 @@ export const usedBytes = (start: Buffer): number =>
 /**
  * Reads all entries of a top-level bucket in a bbolt file.
  *
- * @returns a map from each key, decoded as Latin-1, to its value; empty if there is no such bucket
+ * @returns no entries if there is no such bucket
  * @throws {RangeError} if the file is damaged
  */
-export async function readBucket(file: string, name: string): Promise<Map<string, Buffer>> {
+export async function readBucket(file: string, name: string): Promise<Entries> {
+  const { pageSize, buckets } = await readRoot(file);
+  const bucket = buckets.get(name);
+  return bucket === undefined ? new Map() : readEntries(file, pageSize, bucket);
+}
+
+/** Reads the meta page that bbolt would use, which is the newest valid one, and the top-level buckets. */
+async function readRoot(
+  file: string,
+): Promise<{ pageSize: number; meta: Buffer; buckets: Map<string, Buffer> }> {
   const first = await readBytes(file, 0, META.end);
   const pageSize = first.readUInt32LE(META.pageSize);
   const second = await readBytes(file, pageSize, META.end);
-  const transaction = (meta: Buffer): bigint => meta.readBigUInt64LE(META.transaction);
-  const meta = transaction(second) > transaction(first) ? second : first;
+  const rankOf = (meta: Buffer): bigint =>
+    meta.readBigUInt64LE(META.checksum) === checksumOf(meta) ? meta.readBigUInt64LE(META.transaction) : -1n;
+  const meta = rankOf(second) > rankOf(first) ? second : first;
 
-  const buckets = await readEntries(file, pageSize, meta.subarray(META.rootPage));
-  const bucket = buckets.get(name);
-  return bucket === undefined ? new Map() : readEntries(file, pageSize, bucket);
+  return { pageSize, meta, buckets: await readEntries(file, pageSize, meta.subarray(META.rootPage)) };
+}
+
+/** Returns the checksum of a meta page, which is the 64-bit FNV-1a hash: `Sum64` in bbolt's meta.go. */
+function checksumOf(meta: Buffer): bigint {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of meta.subarray(META.start, META.checksum)) {
+    hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  }
+  return hash;
+}
+
+/**
+ * Replaces top-level buckets in a database file, and removes a snapshot's checksum. It appends a page for each, and a
+ * new root page, so it neither reads nor writes the pages of other buckets. A failure leaves the file unusable.
+ *
+ * @throws {ExternalError} if a bucket has too many entries for one page
+ */
+export async function replaceBuckets(
+  file: string,
+  replaced: Readonly<Record<string, Entries>>,
+): Promise<void> {
+  const { pageSize, meta, buckets } = await readRoot(file);
+  const endBytes = usedBytes(meta);
+  let pageCount = meta.readBigUInt64LE(META.pageCount);
+
+  const pages: Buffer[] = [];
+  /** Adds a page, and returns the header of a bucket that consists of it. */
+  const append = (page: Buffer): Buffer => {
+    const length = Math.ceil(page.length / pageSize);
+    page.writeBigUInt64LE(pageCount);
+    page.writeUInt32LE(length - 1, PAGE.overflow);
+    pages.push(Buffer.concat([page], length * pageSize));
+
+    const header = Buffer.alloc(INLINE_PAGE);
+    header.writeBigUInt64LE(pageCount);
+    pageCount += BigInt(length);
+    return header;
+  };
+  for (const [name, entries] of Object.entries(replaced)) buckets.set(name, append(leafPage(entries, 0)));
+  append(leafPage(buckets, BUCKET_FLAG)).copy(meta, META.rootPage);
+
+  meta.writeBigUInt64LE(pageCount, META.pageCount);
+  // Without a list of free pages, bbolt finds them itself, including those of the replaced buckets.
+  meta.writeBigInt64LE(-1n, META.freelist);
+  meta.writeBigUInt64LE(checksumOf(meta), META.checksum);
+
+  await truncate(file, endBytes);
+  await appendFile(file, Buffer.concat(pages));
+  const handle = await open(file, "r+");
+  try {
+    for (const start of [0, pageSize]) await handle.writev([meta.subarray(META.start)], start + META.start);
+  } finally {
+    await handle.close();
+  }
+}
+
+function leafPage(entries: Entries, elementFlags: number): Buffer {
+  if (entries.size > MAX_ELEMENTS) {
+    throw new ExternalError(`cannot write more than ${MAX_ELEMENTS} users or roles into a backup`, {
+      remedy: "to restore the users of the backup, add --with-users",
+    });
+  }
+
+  const head = Buffer.alloc(PAGE.elements + entries.size * ELEMENT.end);
+  head.writeUInt16LE(LEAF_FLAG, PAGE.flags);
+  head.writeUInt16LE(entries.size, PAGE.count);
+
+  const parts: Buffer[] = [head];
+  let end = head.length;
+  // Latin-1 strings sort like their bytes.
+  for (const [index, [key, value]] of [...entries].sort(([a], [b]) => (a < b ? -1 : 1)).entries()) {
+    const element = PAGE.elements + index * ELEMENT.end;
+    head.writeUInt32LE(elementFlags, element);
+    head.writeUInt32LE(end - element, element + ELEMENT.position);
+    head.writeUInt32LE(key.length, element + ELEMENT.keySize);
+    head.writeUInt32LE(value.length, element + ELEMENT.valueSize);
+    parts.push(Buffer.from(key, "latin1"), value);
+    end += key.length + value.length;
+  }
+  return Buffer.concat(parts);
 }
 
 async function readEntries(file: string, pageSize: number, bucket: Buffer): Promise<Map<string, Buffer>> {

@@ -2,34 +2,38 @@
  * Replaces the data of all members with a backup. A record outside of etcd ({@link Restore}) holds the phase.
  *
  * 1. Review: test the backup in a temporary etcd, choose a higher revision, and ask for confirmation.
- * 2. `prepare`: create the new data directories, and save a live snapshot as the undo. The members still serve.
+ * 2. `prepare`: write the right users into the copy of the backup, create the new data directories, and save a live
+ *    snapshot as the undo. The members still serve.
  * 3. `stop`: record `stopping`, stop all members, and record `switching`.
  * 4. `finish`: move the old data aside, start the members with the new data, and record `done` when they serve it.
  * 5. Back up the old data if it has writes that the undo lacks, and then the restored cluster. Without a live snapshot
  *    from a member with a quorum, step 3 already backs up the old data.
  *
- * An interruption before `switching` leaves the old data in place: the same command begins again, and `up` cancels the
- * restore. During `switching`, members may have either data: the same command continues at step 4, and `up` refuses to
+ * An interruption before `switching` leaves the old data in place: the printed command begins again, and `up` cancels
+ * the restore. During `switching`, members may have either data: that command continues at step 4, and `up` refuses to
  * run until a restore has finished. After `done`, only the backups of step 5 can be missing.
  */
 import { createHash, randomBytes } from "node:crypto";
-import { statSync } from "node:fs";
-import { basename } from "node:path";
 import { timeLimitMs } from "../changes/time-limit";
 import { initialCluster, quorum } from "../cluster/cluster";
-import { compareReleases } from "../cluster/etcd-release";
 import { labelOf } from "../cluster/traits";
-import { quotedCommand } from "../common/advice";
-import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
+import { addToRunContext, quotedCommand } from "../common/advice";
+import { CdktfEtcdError, ExternalError } from "../common/errors";
+import { quoteForShell } from "../common/messages";
 import { printWarning } from "../common/print";
-import { backupName, isSameBackup, parseBackupName, type OldDatabase, type Restore } from "./backup";
-import { findMistake, mistakeError } from "./repeat";
+import { impliesUsers } from "./access";
+import { readAuthentication } from "./auth-buckets";
+import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
+import { drill } from "./drill";
+import { ACCESS_IO, requireSameAccess, requireSameUsers } from "./late-users";
+import { hasMixedData, lastFinished, restoreCommand, resumeCommand, resumes } from "./restore-record";
+import { openSource, SOURCE_IO, type RestoreRequest } from "./restore-source";
 import { review, type RestoreContext, type Review, type Source } from "./review";
 import { canBeExceeded, chooseRevision } from "./revision";
-import { formatTime, selectBackup, type BackupQuery } from "./select";
+import { formatTime } from "./select";
 import { untilServing } from "./serving";
-import { explainFileError, requireTemporarySpace, unpack, type Snapshot } from "./snapshot-file";
-import { backupTime, fetchSnapshot } from "./take";
+import { explainFileError, replaceUsers, requireTemporarySpace } from "./snapshot-file";
+import { backupTime } from "./take";
 import {
   completeUndo,
   hasUnsaved,
@@ -45,92 +49,68 @@ import {
 } from "./undo";
 import { offerWithoutUndo, UndoError } from "./undo-error";
 
-export interface RestoreRequest extends BackupQuery {
-  /** Paths of local snapshot or database files to restore from. The file with the highest revision is used. */
-  readonly files?: readonly [string, ...string[]] | undefined;
-  /** Whether to restore from scratch, even if a restore of this backup is half done or finished (`--start-over`). */
-  readonly startOver?: boolean | undefined;
-}
-
 /** The file and etcd operations of a restore, grouped so that simulation tests can replace them. */
-const IO = { ...UNDO_IO, fetchSnapshot, unpack, requireTemporarySpace, review, untilServing };
+const IO = {
+  ...UNDO_IO,
+  ...ACCESS_IO,
+  ...SOURCE_IO,
+  requireTemporarySpace,
+  review,
+  replaceUsers,
+  drill,
+  untilServing,
+};
 export type RestoreIo = typeof IO;
 type Context = RestoreContext & { readonly io: RestoreIo };
-
-/** The first release whose etcdutl has `--bump-revision`. */
-const OLDEST_RELEASE = "3.5.10";
-
-const hasMixedData = (record: Restore | undefined): boolean =>
-  record?.phase === "switching" || (record?.phase === "stopping" && record.replacesUnfinished === true);
-
-/**
- * Throws if an unfinished restore may have replaced the data of only some members.
- *
- * @throws {ExternalError} with the command that finishes the restore
- */
-export function refuseDuringRestore(record: Restore | undefined): void {
-  if (record !== undefined && hasMixedData(record)) throw unfinishedRestoreError(record);
-}
-
-export function unfinishedRestoreError(record: Restore): ExternalError {
-  const cancel = hasMixedData(record) ? "" : `to cancel it, run ${quotedCommand("up")}; `;
-  return new ExternalError("a restore of this cluster is not finished", {
-    remedy: `${cancel}to finish it, run ${quotedCommand(`restore --from ${backupName(record.backup)}`)}`,
-  });
-}
 
 /**
  * Restores all members from a backup, or resumes an interrupted restore. The old data directories are kept.
  *
  * @param last the saved progress of the previous restore. Read it while holding the cluster's lock.
- * @throws {UsageError} if the backup was probably chosen by mistake, unless `request.startOver` is set:
- * - The previous restore has already restored it, and the cluster is up.
- * - It was taken automatically so that the previous restore can be undone, but it is missing the latest writes.
+ * @throws {UsageError} if the command is probably repeated by mistake, or names the wrong backup: see repeat.ts
  */
 export async function restore(
   request: RestoreRequest,
   last: Restore | undefined,
   { io = IO, ...given }: RestoreContext & Partial<Context>,
 ): Promise<Restore> {
-  const source = await openSource(request, last, { ...given, io });
-  const context = { ...given, io, timeoutMs: timeLimitMs(given, source.snapshot.sizeBytes) };
+  const source = await openSource(request, last, { ...given, io }, completeUndo);
+  const context = contextFor(source, request, last, { ...given, io });
 
   if (last !== undefined && isContinued(last, request, source, context)) {
     context.onLine(`continuing the restore of ${backupName(last.backup)}`);
-    await context.users?.review(source.snapshot);
+    await context.users?.review(await readAuthentication(source.snapshot.file), last);
     io.rmSync(source.snapshot.file);
-    return finish(last, request, context);
-  }
-
-  if (last !== undefined && request.startOver !== true) {
-    const mistake = await findMistake(source.facts, last, context);
-    if (mistake !== undefined) {
-      io.rmSync(source.snapshot.file);
-      throw mistakeError(mistake, await completeUndo(last, context), context);
-    }
+    return finish(last, context);
   }
 
   const reviewed = await io.review(source, last, context).catch(offerWithoutUndo);
   const revision = await chooseRevision(reviewed, last, context);
   await context.confirm();
 
+  const from = request.files?.map(quoteForShell).join(" ") ?? backupName(source.facts);
+  const retry = restoreCommand(from, { ...context, startOver: request.startOver }, context.otherOptions);
   const [prepared, running] = await withAdvice(
-    "no member was stopped; to retry, run the same command again",
+    `no member was stopped; to retry, run: ${retry}`,
     context,
     () => prepare(reviewed, revision, last, context),
   ).catch(offerWithoutUndo);
 
+  const resume = resumeCommand(prepared, context.otherOptions);
+  context.onLine(`if this is interrupted, continue with: ${resume}`);
   // During a takeover, there is no present data that `up` could keep.
   const mayBeNew = reviewed.presentRevision === 0 && source.facts.kind === "imported";
   const cancel =
-    hasMixedData(prepared) || mayBeNew ? "" : `, or ${quotedCommand("up")} to keep the present data`;
+    hasMixedData(prepared) || mayBeNew
+      ? ""
+      : `\nto keep the present data instead, run ${quotedCommand("up")}`;
   const stopped = await withAdvice(
-    `members may be stopped; run the same command again to continue${cancel}`,
+    `members may be stopped; to continue, run: ${resume}${cancel}`,
     context,
-    () => stop(prepared, running, context),
+    () => stop(prepared, running, reviewed, context),
   ).catch(offerWithoutUndo);
 
-  return finish(stopped, request, context);
+  return finish(stopped, context);
 }
 
 /** Does a dry run of a restore: checks that the backup can be restored, and prints what would change. */
@@ -139,23 +119,30 @@ export async function dryRunRestore(
   last: Restore | undefined,
   { io = IO, ...given }: RestoreContext & Partial<Context>,
 ): Promise<void> {
-  const context = { ...given, io };
-  const source = await openSource(request, last, context);
+  const source = await openSource(request, last, { ...given, io });
+  const context = contextFor(source, request, last, { ...given, io });
 
   if (last !== undefined && isContinued(last, request, source, context)) {
     context.onLine(`dry run: this would continue the unfinished restore of ${backupName(last.backup)}`);
     return;
   }
 
-  if (last !== undefined && request.startOver !== true) {
-    const mistake = await findMistake(source.facts, last, context);
-    if (mistake !== undefined) throw mistakeError(mistake, last, context);
-  }
-
   const reviewed = await io.review(source, last, context).catch(offerWithoutUndo);
   await chooseRevision(reviewed, last, context);
   context.onLine("dry run passed; no member was changed");
 }
+
+/** Adds the settings that depend on the backup. */
+const contextFor = (
+  { facts, snapshot }: Source,
+  { startOver }: RestoreRequest,
+  last: Restore | undefined,
+  context: Context,
+): Context => ({
+  ...context,
+  withUsers: context.withUsers === true || impliesUsers(facts, last, startOver),
+  timeoutMs: timeLimitMs(context, snapshot.sizeBytes),
+});
 
 const isContinued = (
   last: Restore,
@@ -166,62 +153,11 @@ const isContinued = (
   startOver !== true &&
   last.phase === "switching" &&
   last.members === membersHash(context) &&
-  isSameBackup(last.backup, facts);
+  resumes(facts, last) &&
+  !(last.keepsUsers === true && context.withUsers === true);
 
 const membersHash = ({ cluster }: Context): string =>
   createHash("sha256").update(initialCluster(cluster.members).split(",").sort().join()).digest("hex");
-
-async function openSource(
-  { files, name, at }: RestoreRequest,
-  last: Restore | undefined,
-  context: Context,
-): Promise<Source> {
-  const { release } = context.tools;
-  if (compareReleases(release, OLDEST_RELEASE) < 0) {
-    throw new UsageError(
-      `etcd ${release} cannot raise the revision in a restore, so clients would miss changes`,
-      { remedy: `set etcd.release to ${OLDEST_RELEASE} or newer` },
-    );
-  }
-
-  if (files === undefined) {
-    const useUnfinished = last !== undefined && hasMixedData(last) && (name ?? at) === undefined;
-    const facts = useUnfinished ? last.backup : await selectBackup(context.store, { name, at });
-    return { facts, snapshot: await context.io.fetchSnapshot(facts, context) };
-  }
-
-  const snapshot = await unpackLatest(files, context);
-  const { label: file, revision, keys, version = "unknown" } = snapshot;
-  const origin = parseBackupName(basename(file)) ?? {
-    time: backupTime(statSync(file).mtime),
-    member: "unknown",
-    release: version,
-  };
-  return { snapshot, facts: { ...origin, kind: "imported", revision, keys } };
-}
-
-/**
- * Unpacks snapshot or database files, and returns the one with the highest revision. Throws if any file is damaged,
- * because that file may be the newest.
- *
- * In a tie, the last file wins, as it is assumed to come from the member that stopped last. It may have newer leases or
- * users, which do not raise the revision.
- */
-async function unpackLatest(
-  [first, ...others]: readonly [string, ...string[]],
-  context: Context,
-): Promise<Snapshot> {
-  const { io, onLine } = context;
-  let latest = await io.unpack(first, first, context);
-  for (const file of others) {
-    const next = await io.unpack(file, file, context);
-    const [skipped, kept] = next.revision < latest.revision ? [next, latest] : [latest, next];
-    onLine(`skipping ${skipped.label}: revision ${skipped.revision}`);
-    io.rmSync(skipped.file);
-    latest = kept;
-  }
-  return latest;
-}
 
 /**
  * Runs the steps of a restore that need no downtime: creates the new data directories, and backs up the running cluster
@@ -230,7 +166,7 @@ async function unpackLatest(
  * @returns the record that tracks the restore's progress, and the result of the backup
  */
 async function prepare(
-  { snapshot, facts, presentRevision }: Review,
+  { snapshot: original, facts, presentRevision, access }: Review,
   revision: number,
   previous: Restore | undefined,
   context: Context,
@@ -238,16 +174,31 @@ async function prepare(
   const { cluster, machines, io, withoutUndo } = context;
   const last = previous && (await reportPrevious(previous, context));
 
+  // A file is stored before its copy gets other users.
+  const backup = "id" in facts ? facts : await io.storeSnapshot(original, facts, context);
+  let snapshot = original;
+  if (access.changesBackup) {
+    snapshot = await io.replaceUsers(original, access.restored, context);
+    await io.drill(snapshot, context);
+  }
+
+  const { withUsers, keepsUsers, replacesUsers, keepsAuth } = access;
   const record: Restore = {
-    backup: "id" in facts ? facts : await io.storeSnapshot(snapshot, facts, context),
+    backup,
     token: `${cluster.name}-${randomBytes(6).toString("hex")}`,
     members: membersHash(context),
     revision,
     bumpRevision: revision - snapshot.revision,
     phase: "stopping",
+    time: backupTime(),
+    lastFinished: lastFinished(last),
     replacesUnfinished: hasMixedData(last),
     firstUndo: hasMixedData(last) ? (last?.firstUndo ?? last?.undo) : undefined,
     withoutUndo,
+    withUsers,
+    keepsUsers,
+    replacesUsers,
+    keepsAuth,
   };
 
   // Preparing deletes the data that the unfinished restore needs, so that one must not be continued any more.
@@ -258,11 +209,19 @@ async function prepare(
   context.onStep?.("preparing the restored data");
   await machines.prepare(record, snapshot);
   io.rmSync(snapshot.file);
-  if (withoutUndo === true) return [record, { corrupt: [] }];
 
-  io.requireTemporarySpace(machines.databaseBytes);
-  const running: RunningState = presentRevision === 0 ? { corrupt: [] } : await saveRunningState(context);
-  return [requireHigherRevision({ ...record, undo: running.undo, liveUndo: running.undo }), running];
+  if (withoutUndo !== true) io.requireTemporarySpace(machines.databaseBytes);
+  const savesUndo = withoutUndo !== true && presentRevision > 0;
+  const running: RunningState = savesUndo ? await saveRunningState(context) : { corrupt: [] };
+  await requireSameUsers(access, context);
+
+  const currentUndo = running.isCurrent === true ? running.undo : undefined;
+  const usersIn = access.changesBackup ? (access.usersIn ?? currentUndo) : backupName(backup);
+  const prepared = { ...record, undo: running.undo, liveUndo: running.undo };
+  return [
+    requireHigherRevision({ ...prepared, usersIn: keepsUsers === true ? usersIn : undefined }),
+    running,
+  ];
 }
 
 /**
@@ -304,7 +263,12 @@ function requireHigherRevision(record: Restore, databases: readonly OldDatabase[
  * Clients may have written more data since the restore took its safety backup. These writes are normally backed up
  * after the restore; if waiting is unsafe, this function backs them up now.
  */
-async function stop(record: Restore, running: RunningState, context: Context): Promise<Restore> {
+async function stop(
+  record: Restore,
+  running: RunningState,
+  { access }: Review,
+  context: Context,
+): Promise<Restore> {
   const { machines, signal } = context;
   signal.throwIfAborted();
   context.onStep?.("stopping the members");
@@ -317,6 +281,7 @@ async function stop(record: Restore, running: RunningState, context: Context): P
   const databases = members.flatMap(({ database }) => database ?? []);
   const unsaved = newerThan(running, databases);
   let stopped: Restore = { ...record, unsaved, undoMayLackWrites: clean < quorum(clean + killed) };
+  await requireSameAccess(access, stopped, members, context);
 
   // The final writes are normally backed up after the restore, to shorten the outage. That requires a pre-restore
   // backup from a member with a quorum, and no unexpectedly high revision.
@@ -339,20 +304,22 @@ async function stop(record: Restore, running: RunningState, context: Context): P
   return stopped;
 }
 
-async function finish(record: Restore, { startOver }: RestoreRequest, context: Context): Promise<Restore> {
+async function finish(record: Restore, context: Context): Promise<Restore> {
   const { cluster, machines, io, onLine } = context;
-  const done: Restore = { ...record, phase: "done" };
-  const again = startOver === true ? "again without --start-over" : "again";
-  const advice = `the restore is not finished; run the same command ${again} to continue it, or add --start-over if a member has lost its new data`;
-  const users = await withAdvice(advice, context, async () => {
+  const advice = [
+    `the restore is not finished; to continue it, run: ${resumeCommand(record, context.otherOptions)}`,
+    "if a member has lost its new data, add --start-over",
+  ].join("\n");
+  const [done, users] = await withAdvice(advice, context, async () => {
     context.onStep?.("starting the members");
     await machines.start(record, context.timeoutMs);
     await io.untilServing(record.revision, context);
     // A failure must not leave the restore unfinished, because `up` has to repair it.
     const [applied] = await Promise.allSettled([context.users?.apply()]);
     context.signal.throwIfAborted();
-    await machines.write(done);
-    return applied;
+    const finished: Restore = { ...record, phase: "done", time: backupTime() };
+    await machines.write(finished);
+    return [finished, applied] as const;
   });
 
   const { kind, time } = record.backup;
@@ -372,9 +339,12 @@ async function finish(record: Restore, { startOver }: RestoreRequest, context: C
 
 /** Runs `step`. If it is interrupted or fails with a user-facing error, adds `advice` to the suggested fix. */
 async function withAdvice<T>(advice: string, { signal }: RestoreContext, step: () => Promise<T>): Promise<T> {
+  // A second Ctrl-C exits without an error, and prints only this.
+  addToRunContext({ afterInterruption: advice });
   try {
     return await step();
   } catch (cause) {
+    addToRunContext({ afterInterruption: undefined });
     const error = signal.aborted
       ? new ExternalError("interrupted")
       : explainFileError("cannot restore", cause);

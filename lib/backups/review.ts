@@ -1,29 +1,24 @@
 /** What `restore` checks and prints before it asks for confirmation. */
+import type { ClusterState } from "../changes/cluster-state";
 import { managedUsers } from "../changes/member-users";
-import { rootRoleRemedy } from "../changes/membership";
 import type { TimeLimit } from "../changes/time-limit";
-import { EndpointProblem, isAboutUser } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { effectiveSettings } from "../cluster/settings";
 import { labelOf } from "../cluster/traits";
 import { formatSize } from "../cluster/units";
 import { commandFor, quotedCommand } from "../common/advice";
-import { CdktfEtcdError, UsageError } from "../common/errors";
+import { UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
+import { planAccess, type AccessPlan } from "./access";
 import { alarmsIn } from "./alarms";
-import {
-  describeChanges,
-  describeLockout,
-  presentAuthentication,
-  readAuthentication,
-  type Authentication,
-  type Operator,
-} from "./authentication";
+import { readAuthentication, type Authentication } from "./auth-buckets";
+import { describeChanges, describeLockout, type Operator } from "./authentication";
 import type { Backup, BackupFacts, Restore, RestoreMachines } from "./backup";
 import { drill } from "./drill";
+import { readPresentState } from "./present-state";
 import { formatCount, formatTime } from "./select";
 import { defragment, requireTemporarySpace, type Snapshot } from "./snapshot-file";
-import { AccessDeniedError, sourceMembers, type BackupContext, type SourceMember } from "./take";
+import type { BackupContext, SourceMember } from "./take";
 
 export interface RestoreContext extends BackupContext, TimeLimit {
   readonly cluster: Cluster;
@@ -31,6 +26,12 @@ export interface RestoreContext extends BackupContext, TimeLimit {
   readonly operator: () => Operator;
   /** Hooks that check the etcd users in the backup, and update them after the restore. @default - none */
   readonly users?: RestoredUsers;
+  /** etcd's member list as an earlier command saved it. @default - unknown */
+  readonly savedMembers?: ClusterState["listed"] | undefined;
+  /** Whether the users of the backup replace the present ones (`--with-users`). @default false */
+  readonly withUsers?: boolean | undefined;
+  /** The options of this run that a suggested `restore` needs as well, such as `--user`. @default - none */
+  readonly otherOptions?: readonly string[];
   /** Whether to skip all backups of the data that a restore replaces (`--without-undo`). @default false */
   readonly withoutUndo?: boolean | undefined;
   /** Asks for confirmation, and throws unless the user agrees. */
@@ -39,12 +40,17 @@ export interface RestoreContext extends BackupContext, TimeLimit {
 
 export interface RestoredUsers {
   /**
-   * Checks the etcd users in a backup before it is restored, and prints which applications will lose access.
+   * Checks the etcd users before a restore, and prints which applications will lose access.
    *
+   * @param users those that stay, or otherwise those of the backup
    * @throws if an application's user seems to have a name that cdktf-etcd needs for `auth: true`, such as `operator`
    */
-  review(snapshot: Snapshot, present?: Authentication): Promise<void>;
-  /** Creates the members' users in the restored cluster, and enables authentication for `auth: true`. */
+  review(
+    users: Authentication,
+    plan: Pick<Restore, "keepsUsers" | "keepsAuth">,
+    present?: Authentication,
+  ): Promise<void>;
+  /** Creates the users that the members or `auth: true` need, if the restored cluster lacks them. */
   apply(): Promise<void>;
   /**
    * Prints commands that fix etcd's users after a restore has reverted them, e.g. to give an application its access
@@ -61,11 +67,12 @@ export interface Source {
 export interface Review extends Source {
   /** The cluster's revision before the restore, or 0 if it cannot be read. */
   readonly presentRevision: number;
+  readonly access: AccessPlan;
 }
 
 /**
  * Checks that a backup can be restored to this cluster, and prints what would change. Returns the snapshot to restore,
- * which may have been defragmented, and the cluster's current revision.
+ * which may have been defragmented, the cluster's current revision, and the users that the members will get.
  */
 export async function review(
   { snapshot: original, facts }: Source,
@@ -80,7 +87,9 @@ export async function review(
   onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${formatCount(keys, "key")}`);
 
   context.onStep?.("reading the present state");
-  const { member, authentication } = (await readPresentState(facts, last, context)) ?? {};
+  const { member, ...present } = await readPresentState(facts, last, context);
+  const inBackup = await readAuthentication(snapshot.file);
+  const access = planAccess(inBackup, present, last, context);
   requireTemporarySpace(undoBytes(member?.sizeBytes), snapshot);
 
   const [defined, restored] = [cluster.members, context.machines.members ?? cluster.members].map((members) =>
@@ -104,15 +113,33 @@ export async function review(
     onLine(`warning: this backup was taken during the alarm ${type}, so ${risk}`);
   }
 
-  const inBackup = await readAuthentication(snapshot.file);
-  const isEnabled = inBackup.isEnabled || cluster.auth === true;
-  const managed = managedUsers(cluster);
-  describeChanges(authentication, { ...inBackup, isEnabled }, managed).forEach((line) => onLine(line));
-  await context.users?.review(snapshot, authentication);
-  const lockout = describeLockout(authentication, inBackup, context.operator());
-  if (lockout !== undefined) onLine(lockout);
+  await reviewAccess(access, inBackup, present.authentication, context);
+  return { snapshot, facts, presentRevision: member?.revision ?? 0, access };
+}
 
-  return { snapshot, facts, presentRevision: member?.revision ?? 0 };
+/** Prints what the restore does to the users. If they stay, it prints how those of the backup differ. */
+async function reviewAccess(
+  access: AccessPlan,
+  inBackup: Authentication,
+  present: Authentication | undefined,
+  { cluster, users, operator, onLine }: RestoreContext,
+): Promise<void> {
+  const { restored, keepsUsers, keepsAuth } = access;
+  if (keepsUsers === true) {
+    const managed = managedUsers(inBackup.isEnabled ? cluster : { ...cluster, auth: true });
+    const changes = describeChanges(present, { ...inBackup, isEnabled: true }, managed, "would");
+    onLine(`users, roles and passwords stay as they are${changes.length > 0 ? "; with --with-users:" : ""}`);
+    changes.forEach((line) => onLine(`  ${line}`));
+  } else {
+    if (keepsAuth === true && !inBackup.isEnabled) {
+      onLine("this backup has no authentication, but the restored members start with it");
+    }
+    describeChanges(present, restored, managedUsers(cluster)).forEach((line) => onLine(line));
+  }
+
+  await users?.review(keepsUsers === true ? restored : inBackup, access, present);
+  const lockout = describeLockout(present, restored, operator());
+  if (lockout !== undefined) onLine(lockout);
 }
 
 /**
@@ -135,42 +162,6 @@ async function fitIntoQuota(original: Snapshot, context: RestoreContext): Promis
       remedy: `set etcd.settings.quotaBackendBytes to ${2 * Math.ceil(snapshot.sizeBytes / 2 ** 20)}MiB or more`,
     },
   );
-}
-
-/**
- * Inspects the running cluster before a restore overwrites it. Returns the best member from which to back up the
- * current data, and etcd's current users and roles. Returns undefined if no member can be read.
- */
-async function readPresentState(
-  { kind }: BackupFacts,
-  last: Restore | undefined,
-  context: RestoreContext,
-): Promise<{ member: SourceMember; authentication: Authentication | undefined } | undefined> {
-  try {
-    return await context.withClient(async (client) => {
-      const [member] = await sourceMembers(client);
-      const authentication = await presentAuthentication(member, context).catch((error: unknown) => {
-        if (!(error instanceof EndpointProblem)) throw error;
-        if (isAboutUser(error.kind)) throw new AccessDeniedError(error.message);
-        return undefined;
-      });
-      return { member, authentication };
-    });
-  } catch (error) {
-    if (!(error instanceof CdktfEtcdError) || error instanceof UsageError) throw error;
-
-    // The restore that is undone may have locked the user out. The stopped members still give their final state.
-    if (error instanceof AccessDeniedError && kind !== "before-restore") {
-      let remedy = rootRoleRemedy();
-      if (last?.undo !== undefined) {
-        remedy += `\nto undo the last restore, which needs no user, run: ${commandFor("restore")} --from ${last.undo}`;
-      }
-      throw new AccessDeniedError(error.message, { remedy });
-    }
-
-    context.onLine(`cannot read the present state: ${error.message}`);
-    return undefined;
-  }
 }
 
 function describeLoss(

@@ -13,6 +13,9 @@ const YEARS_OF_WRITES = 10 ** 12;
 /** Maximum number of warnings about backup file names with an implausibly high revision. There could be thousands. */
 const MAX_WARNINGS = 10;
 
+const CLOCK_START_MS = Date.UTC(2025, 0);
+const REVISIONS_PER_MS = 100;
+
 const leavesRoom = (revision: number): boolean => revision + YEARS_OF_WRITES <= MAX_REVISION;
 
 /**
@@ -21,9 +24,13 @@ const leavesRoom = (revision: number): boolean => revision + YEARS_OF_WRITES <= 
  * old cluster's revision even if that is unknown.
  */
 export function restoredRevision(highestKnown: number, now = Date.now()): number {
-  const byClock = (now - Date.UTC(2025, 0)) * 100;
+  const byClock = (now - CLOCK_START_MS) * REVISIONS_PER_MS;
   return byClock > highestKnown ? byClock : highestKnown + REVISION_GAP;
 }
+
+/** Returns the time at which the clock gives a restore this revision, as ISO 8601. */
+export const timeOfRevision = (revision: number): string =>
+  new Date(CLOCK_START_MS + revision / REVISIONS_PER_MS).toISOString();
 
 /**
  * Whether a restore can start the cluster above this etcd revision. False if the revision is so high that a few years

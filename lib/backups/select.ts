@@ -3,7 +3,7 @@ import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { quote, quoteForShell } from "../common/messages";
 import { printWarning } from "../common/print";
-import { DAY_MS } from "../common/time";
+import { DAY_MS, formatDay } from "../common/time";
 import { backupName, parseBackupName, type Backup, type BackupStore } from "./backup";
 
 export interface BackupQuery {
@@ -73,26 +73,49 @@ export function formatCount(count: number, noun: string): string {
   return `${count.toLocaleString("en-US")} ${unit}`;
 }
 
+const TIME =
+  /^(?:(?<date>\d{4}-\d\d-\d\d)[T ])?(?<time>\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?<zone>UTC|Z|[+-]\d\d:\d\d)?$/;
+
 /**
- * Parses the time given with `--at`, such as `2026-12-25T14:05`. The default zone is UTC, as in the list of backups. A
- * time without a date, such as `14:05`, means its most recent occurrence.
+ * Parses a time such as `2026-12-25T14:05Z`. The default zone is UTC, as in the list of backups. A time without a date,
+ * such as `14:05Z`, means its most recent occurrence.
  *
  * @throws {UsageError}
  */
 export function parseTime(text: string, now = new Date()): Date {
-  const [, date, time, zone = "Z"] =
-    /^(?:(\d{4}-\d\d-\d\d)[T ])?(\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:UTC|(Z|[+-]\d\d:\d\d))?$/.exec(text) ??
-    [];
-  const day = date ?? now.toISOString().slice(0, 10);
-  const ms = Date.parse(`${day}T${time}${zone}`);
+  const { date, time, zone = "Z" } = TIME.exec(text)?.groups ?? {};
+  const day = date ?? formatDay(now);
+  const ms = Date.parse(`${day}T${time}${zone.replace("UTC", "Z")}`);
   // JavaScript accepts February 30.
   if (time === undefined || Number.isNaN(ms) || !new Date(day).toISOString().startsWith(day)) {
-    throw new UsageError(`--at must be a time like 14:05 or 2026-12-25T14:05, got ${quote(text)}`, {
-      remedy: "times are in UTC unless they have an offset, as in 14:05+01:00",
-    });
+    throw new UsageError(`--at must be a time like 14:05Z or 2026-12-25T14:05+01:00, got ${quote(text)}`);
   }
 
   return new Date(date === undefined ? ms + Math.floor((now.getTime() - ms) / DAY_MS) * DAY_MS : ms);
+}
+
+/**
+ * Parses the time given with `--at`. It needs a zone unless this machine uses UTC, because the wrong reading would
+ * choose a backup whose time looks right.
+ *
+ * @throws {UsageError}
+ */
+export function parseBackupTime(text: string, now = new Date()): Date {
+  const inUtc = parseTime(text, now);
+  const { date = formatDay(now), time, zone } = TIME.exec(text)!.groups!;
+  // London has no offset in January, and a script must not start to fail in summer.
+  const usesUtc = [0, 6].every((month) => new Date(now.getFullYear(), month).getTimezoneOffset() === 0);
+  if (zone !== undefined || usesUtc) return inUtc;
+
+  // JavaScript reads a time without a zone as local time, and prints its offset as in `GMT+0100`.
+  const [, hours, minutes] = /GMT([+-]\d\d)(\d\d)/.exec(new Date(`${date}T${time}`).toString())!;
+  const reading = (offset: string): string => {
+    const value = `${text.trimEnd()}${offset}`;
+    return `--at ${quoteForShell(value)}, which is ${formatTime(parseTime(value, now).toISOString())}`;
+  };
+  throw new UsageError(`--at ${quoteForShell(text)} has no time zone, and this machine does not use UTC`, {
+    remedy: `for this machine's time, use ${reading(`${hours}:${minutes}`)}\nfor UTC, use ${reading("Z")}`,
+  });
 }
 
 /**

@@ -16,8 +16,9 @@ import { ExternalError } from "../common/errors";
 import type { StepProgress } from "../common/heartbeat";
 import { DELETE_OLD_DATA, explainSystemError, humanizeBytes, reasonOf } from "../common/messages";
 import { runProgram, type ProgramResult } from "../common/run-program";
+import type { Authentication } from "./auth-buckets";
 import { checksumState, firstBytes, isDamagedGzip, isDatabase, isGzip } from "./checksum";
-import { storageVersion, usedBytes } from "./database-format";
+import { replaceBuckets, storageVersion, usedBytes } from "./database-format";
 import { UndoError } from "./undo-error";
 
 /** Timeout for running etcdutl or etcd on a snapshot, long enough for the largest databases. */
@@ -48,8 +49,8 @@ export interface Snapshot {
   readonly sizeBytes: number;
   /** Version of the file format, e.g. `3.6.0`. Releases before 3.6 do not write it. */
   readonly version: string | undefined;
-  /** Whether this local snapshot file was defragmented, and so differs from the original backup. @default false */
-  readonly isDefragmented?: boolean;
+  /** Whether this file differs from the stored backup, because it is defragmented or has other users. @default false */
+  readonly isChanged?: boolean;
 }
 
 /** Whether data from etcd `version` is too new for the given etcd binaries, e.g. 3.6 data for 3.5 binaries. */
@@ -207,7 +208,19 @@ export async function defragment({ file, label }: Snapshot, workspace: Workspace
 
   const { failure } = await runEtcdutl(["defrag", `--data-dir=${dataDir}`], workspace);
   if (failure !== undefined) throw new ExternalError(`cannot defragment ${label}: ${failure}`);
-  return { ...(await checkSnapshot(database, label, workspace)), isDefragmented: true };
+  return { ...(await checkSnapshot(database, label, workspace)), isChanged: true };
+}
+
+/** Replaces the users and roles in a snapshot's file, and checks the file again. */
+export async function replaceUsers(
+  snapshot: Snapshot,
+  { buckets }: Authentication,
+  workspace: Workspace,
+): Promise<Snapshot> {
+  await replaceBuckets(snapshot.file, buckets);
+  const { sizeBytes } = await checkSnapshot(snapshot.file, `the copy of ${snapshot.label}`, workspace);
+  // The revision and the key count stay those of the backup, so that a temporary etcd is compared with them.
+  return { ...snapshot, sizeBytes, isChanged: true };
 }
 
 async function runEtcdutl(args: readonly string[], { tools, signal }: ToolContext): Promise<ProgramResult> {

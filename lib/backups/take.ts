@@ -126,7 +126,7 @@ async function describeMember(client: MemberClient): Promise<SourceMember> {
   };
 }
 
-export const backupTime = (date = new Date()): string => `${date.toISOString().slice(0, 19)}Z`;
+export const backupTime = (date = new Date(Date.now())): string => `${date.toISOString().slice(0, 19)}Z`;
 
 /**
  * Downloads a member's snapshot, verifies it, and adds it to the backup store.

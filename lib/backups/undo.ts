@@ -5,10 +5,11 @@
 import { rmSync } from "node:fs";
 import { EndpointProblem, type ClusterClient } from "../client";
 import { minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
-import { addToRunContext, commandFor, quotedCommand } from "../common/advice";
+import { addToRunContext, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
+import { restoreCommand } from "./restore-record";
 import type { RestoreContext } from "./review";
 import {
   checkSnapshot,
@@ -274,11 +275,12 @@ function releaseOf(undo: Restore["undo"], fileVersion: string | undefined, { too
  */
 export function undoAdvice(record: Restore, context: UndoContext, which = "this"): string[] {
   const { undo, firstUndo, undoMayLackWrites = false } = record;
-  const lines = undo === undefined ? [] : [`to undo ${which}, ${howToRestore(undo, context)}`];
+  const lines = undo === undefined ? [] : [`to undo ${which}, ${howToRestore(undo, record, context)}`];
 
   if (record.withoutUndo === true) {
+    const withUsers = record.replacesUsers === true ? "add --with-users, and " : "";
     lines.push(
-      `no undo was saved; to undo ${which}, pass member/snap/db of the old data directories to --from: ${context.machines.oldDataOf(record)}`,
+      `no undo was saved; to undo ${which}, ${withUsers}pass member/snap/db of the old data directories to --from: ${context.machines.oldDataOf(record)}`,
     );
   }
   // If the backup taken before the restore lacks the latest writes, the user needs to know where to find them.
@@ -289,7 +291,7 @@ export function undoAdvice(record: Restore, context: UndoContext, which = "this"
     );
   }
   if (firstUndo !== undefined) {
-    lines.push(`to undo the unfinished restore as well, ${howToRestore(firstUndo, context)}`);
+    lines.push(`to undo the unfinished restore as well, ${howToRestore(firstUndo, record, context)}`);
   }
   return lines;
 }
@@ -300,8 +302,9 @@ function laterWritesAdvice(record: Restore, { machines }: UndoContext): string[]
   return [`the writes after ${record.undo} are in the old data directories: ${machines.oldDataOf(record)}`];
 }
 
-function howToRestore(name: string, { cluster, tools }: UndoContext): string {
-  const run = `run: ${commandFor("restore")} --from ${name}`;
+function howToRestore(name: string, { replacesUsers }: Restore, { cluster, tools }: UndoContext): string {
+  // With the option, the command also works after the next restore has overwritten this record.
+  const run = `run: ${restoreCommand(name, { withUsers: replacesUsers })}`;
   const { release = tools.release } = parseBackupName(name) ?? {};
   if (!isNewerThanTools(release, tools)) return run;
 

@@ -31,10 +31,7 @@ export const OPTIONS = {
     "--machine <name>",
     "over SSH, the machine whose copy of the backup is used, if the copies differ",
   ],
-  at: [
-    "--at <time>",
-    "latest backup up to this time, e.g. 14:05 or 2026-12-25T14:05; UTC unless it has an offset",
-  ],
+  at: ["--at <time>", "latest backup up to this time, e.g. 14:05Z (UTC) or 2026-12-25T14:05+01:00"],
 } as const;
 
 /** Collects the values of an option that may be repeated. */

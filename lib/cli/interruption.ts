@@ -9,7 +9,7 @@ const REPEATABLE = ["up", "down", "roll", "defrag", "maintain", "backup", "resto
  */
 export function howToContinue(command: Command): string | undefined {
   const name = command.name();
-  const { all, yes, startOver } = command.opts<{ all?: true; yes?: true; startOver?: true }>();
+  const { all, yes } = command.opts<{ all?: true; yes?: true }>();
   const again = "to continue, run the same command again";
   if (name === "roll" && (all || command.args.length > 1)) {
     return `${again}; to skip the members that are done, name only the others`;
@@ -18,7 +18,6 @@ export function howToContinue(command: Command): string | undefined {
   if (name === "rotate-ca" && yes) {
     return `${again} without --yes, so that it asks before it starts a new step`;
   }
-  if (startOver) return `${again} without --start-over`;
   // The other commands are read-only, normally end with Ctrl-C, or run a program that may not be safe to repeat.
   return REPEATABLE.some((known) => known === name || known === command.parent?.name()) ? again : undefined;
 }

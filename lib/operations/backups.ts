@@ -5,12 +5,13 @@ import type { Operator } from "../backups/authentication";
 import { backupName, type Backup, type BackupStore, type Restore } from "../backups/backup";
 import { checksumState } from "../backups/checksum";
 import { drill } from "../backups/drill";
-import { dryRunRestore, restore as restoreMembers, type RestoreRequest } from "../backups/restore";
+import { dryRunRestore, restore as restoreMembers } from "../backups/restore";
+import type { RestoreRequest } from "../backups/restore-source";
 import type { RestoreContext } from "../backups/review";
 import {
   formatCount,
   oldestFirst,
-  parseTime,
+  parseBackupTime,
   selectBackup,
   sourceOf,
   type BackupQuery,
@@ -28,7 +29,7 @@ import { labelOf, TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { withHeartbeat, type StepProgress } from "../common/heartbeat";
-import { explainSystemError, joinAnd } from "../common/messages";
+import { explainSystemError, joinAnd, quoteForShell } from "../common/messages";
 import { flushLargeFile } from "../common/replace-file";
 import { humanizeDuration } from "../common/time";
 import { clientUrls, withEndpoints, withMembers, type ConnectionOptions } from "../connection/connect";
@@ -51,7 +52,7 @@ export interface BackupOptions extends Pick<
 > {
   /** Name of a backup. @default - the latest one */
   readonly name?: string | undefined;
-  /** Selects the latest backup up to this time, e.g. `2026-12-25T14:05`; UTC unless it has an offset. */
+  /** Selects the latest backup up to this time, e.g. `2026-12-25T14:05Z`. Only a machine in UTC can omit the zone. */
   readonly at?: string | undefined;
   /**
    * The machine to read the backup from. Only for clusters deployed over SSH, where each machine stores backups.
@@ -72,9 +73,14 @@ export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "loc
   /**
    * What to restore: the name of a backup, or the paths of snapshot files. Of several files, the one with the highest
    * revision is restored; in a tie, the last one.
-   * @default - the latest backup
+   * @default - the latest backup, but none within 24 hours of the last restore
    */
   readonly from?: string | readonly string[] | undefined;
+  /**
+   * Also restore the users, roles and passwords of the backup.
+   * @default - only if authentication is off, the quorum is lost, or the cluster has had no users of its own
+   */
+  readonly withUsers?: boolean | undefined;
   /**
    * Restore from scratch, even if an earlier restore of the same backup is half done or finished.
    * @default false
@@ -155,11 +161,20 @@ function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
   };
 }
 
+/** Returns the options of this run that a suggested `restore` needs as well, as words for a shell. */
+function optionsToRepeat({ machine, user, cert, key, callTimeout, timeout }: RestoreOptions): string[] {
+  // The password follows the colon.
+  const values = { machine, user: user?.split(":")[0], cert, key, "call-timeout": callTimeout, timeout };
+  return Object.entries(values).flatMap(([name, value]) =>
+    value ? [`--${name}`, quoteForShell(value)] : [],
+  );
+}
+
 function queryOf({ name, at }: BackupOptions): BackupQuery {
   if (name !== undefined && at !== undefined) {
     throw new UsageError("--at cannot be combined with the name of a backup");
   }
-  return { name, at: at === undefined ? undefined : parseTime(at) };
+  return { name, at: at === undefined ? undefined : parseBackupTime(at) };
 }
 
 /** Returns the cluster's backups, oldest first, and where they are stored. */
@@ -300,8 +315,8 @@ export interface RestoreResult extends Restore, Pick<UpResult, "verification" | 
  * old data directories are kept.
  *
  * @returns details of the restore. `verification` is missing if the restored cluster denies the caller access.
- * @throws {UsageError} if the backup does not exist, does not fit the cluster or is already restored, or if the user
- * declines the confirmation prompt
+ * @throws {UsageError} if the backup does not exist, does not fit the cluster or is already restored, if none is named
+ * within 24 hours of the last restore, or if the user declines the confirmation prompt
  * @throws {ExternalError} if the cluster is locked, or a step fails
  */
 export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResult> {
@@ -337,13 +352,9 @@ export function rehearseRestore(options: RestoreOptions, io: Io): Promise<void> 
 
 async function withRestore<T>(
   mode: "read" | "change",
-  { from = [], startOver, withoutUndo, ...options }: RestoreOptions,
+  { from = [], startOver, withUsers, withoutUndo, ...options }: RestoreOptions,
   io: Io,
-  work: (
-    request: RestoreRequest,
-    last: Restore | undefined,
-    context: RestoreContext & Pick<Deployment, "savedMembers">,
-  ) => Promise<T>,
+  work: (request: RestoreRequest, last: Restore | undefined, context: RestoreContext) => Promise<T>,
 ): Promise<T> {
   const [first, ...others] = [from].flat();
   const source = first === undefined ? queryOf(options) : sourceOf([first, ...others] as const);
@@ -372,7 +383,9 @@ async function withRestore<T>(
       work(request, last, {
         ...context,
         cluster,
+        withUsers,
         withoutUndo,
+        otherOptions: optionsToRepeat(options),
         savedMembers: deployment.savedMembers,
         machines: deployment.restoreMachines(leader),
         timeoutMs: open.timeoutMs,

@@ -2,7 +2,7 @@
  * The command `maintain`: tasks that are safe to run unattended. It never applies the definition, and starts no member.
  */
 import { stringify } from "yaml";
-import { unfinishedRestoreError } from "../backups/restore";
+import { refuseDuringRestore } from "../backups/restore-record";
 import { formatCount, formatTime } from "../backups/select";
 import { findNewerPatch, type Patch } from "../binaries/newer-patch";
 import { votersOf } from "../changes/cluster-state";
@@ -71,7 +71,7 @@ const HEALTH_TIMEOUT_MS = 60_000;
  *
  * @returns the result of each task; the cluster needs manual action if any has failed
  * @throws {DefinitionError} with all errors in the definition
- * @throws {ExternalError} before any task, if the cluster is not deployed, is locked, or has an unfinished restore
+ * @throws {ExternalError} before any task, if the cluster is not deployed, is locked, or is half restored
  */
 export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<MaintenanceTask[]> {
   const cluster = await loadCluster(given);
@@ -91,8 +91,7 @@ export async function maintain(given: MaintainOptions, io: MaintainIo): Promise<
   const target = await targetOf(cluster);
   // Only these two tasks hold the lock: the others change nothing, and must not delay a repair.
   await target.open("change", open, io, async (deployment) => {
-    const restore = await deployment.readRestore();
-    if (restore !== undefined && restore.phase !== "done") throw unfinishedRestoreError(restore);
+    refuseDuringRestore(await deployment.readRestore());
     await run("certificates", () => renewCertificates(cluster, deployment, options, io));
     await run("defragmentation", () => defragmentIfWorthIt(options, io).catch(skipForLeases));
   });

@@ -1,5 +1,5 @@
 /** The one sequence with which `up`, `roll` and `pki rotate-ca` change a cluster, on every target. */
-import { refuseDuringRestore } from "../backups/restore";
+import { refuseDuringRestore } from "../backups/restore-record";
 import { checkChecksums } from "../binaries/release-tarball";
 import { requireUnblocked } from "../changes/blocked";
 import { inspectData, type DataFindings } from "../changes/data-guard";
@@ -49,7 +49,7 @@ export interface ChangeResult extends Changes, Outcome {
 export async function change(context: ChangeContext): Promise<ChangeResult> {
   const { deployment, cluster, options, io, onChange } = context;
   // An interrupted restore can be canceled if it has replaced no data. This has its own question and dry run.
-  await cancelRestore(context);
+  const recordCancellation = await cancelRestore(context);
 
   let plan = await planChange(context);
   showPlan(plan, options, io);
@@ -68,6 +68,7 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   const { clusterState, outcome } = await withRestoreAdvice(deployment, plan.survey, options, () =>
     runPhases(plan),
   );
+  if (clusterState.hasQuorum) await recordCancellation?.();
   requireUnblocked(clusterState);
   requireReachable(clusterState, options.allowDowntime);
 

@@ -128,10 +128,10 @@ export interface Deployment {
    */
   readRestore(): Promise<Restore | undefined>;
   /**
-   * Returns a task that, when run, cancels an interrupted restore and restarts the stopped members. Local and SSH
-   * clusters get a no-op ({@link NO_WORK}), because `up` starts their stopped members anyway.
+   * Returns a task that restarts the members that an interrupted restore has stopped, and saves the record `canceled`.
+   * Locally and over SSH, it has no summary and only saves the record, because `up` starts stopped members anyway.
    */
-  cancelRestore(restore: Restore): Work;
+  cancelRestore(canceled: Restore): Work;
   /**
    * Checks the prerequisites of a deploy or restore, such as the local CA files, without changing the cluster. Call
    * this before issuing certificates, because issuing would replace missing CAs with new ones.

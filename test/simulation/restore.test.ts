@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { backupName } from "../../lib/backups/backup";
-import type { RestoreRequest } from "../../lib/backups/restore";
+import type { RestoreRequest } from "../../lib/backups/restore-source";
 import { CdktfEtcdError, UsageError } from "../../lib/common/errors";
 import { resetClock, useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";

@@ -43,7 +43,7 @@ export function declare(program: CliCommand, run: Run): void {
     .commonOptions("user", "cert", "key", "callTimeout")
     .option("--without-quorum", "if the quorum is lost, save the data of the most recent member")
     .action((options: object) => perform((operations, io) => operations.backup(options, io)));
-  subcommand("get", "Download a backup, and print its path", "--at 14:05 --to backup.db.gz")
+  subcommand("get", "Download a backup, and print its path", "--at 14:05Z --to backup.db.gz")
     .argument(...NAME_ARGUMENT)
     .commonOptions("at", "machine")
     .option("--to <path>", "new file, or a folder", ".")

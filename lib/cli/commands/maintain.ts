@@ -14,7 +14,7 @@ export function declare(program: CliCommand, run: Run): void {
       `
 It does only what is safe without a person: it never applies an edit of the definition, starts no
 member, and does not run Terraform's apply. It continues after a failed task, and exits with 1 if
-anything needs a person. It does nothing while a change is running or a restore is unfinished.
+anything needs a person. It does nothing while a change is running or a restore is half done.
 If the definition has etcd.release, it also looks for a newer patch at etcd.downloadBaseUrl.
 `,
     )

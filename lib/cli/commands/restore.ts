@@ -14,6 +14,7 @@ export function declare(program: CliCommand, run: Run): void {
     .option("--from <file...>", "name of a backup, or snapshot files or members' databases")
     .commonOptions("machine", "user", "cert", "key", "callTimeout")
     .option("--timeout <duration>", "time limit per step (default: 10m, or 2m locally, plus 2m per GB)")
+    .option("--with-users", "also restore the users, roles and passwords of the backup")
     .option("--start-over", "repeat a finished restore, or do not continue an unfinished one")
     .option("--without-undo", "do not back up the present data; it stays in the old data directories")
     .commonOptions("dryRun", "noLock")
@@ -32,10 +33,11 @@ export function declare(program: CliCommand, run: Run): void {
       }),
     )
     .examples(
-      ["restore", "restore --at 14:05", "restore --from snapshot.db"],
+      ["restore", "restore --at 14:05Z", "restore --from snapshot.db"],
       `
-Restores the latest backup by default. The present state is saved first, so that a second restore
-can undo this one. If it ends before it prints "restored cluster", the same command continues it.
+Restores the latest backup by default, except within 24 hours of the last restore. With authentication,
+the users stay as they are. The present state is saved first, so that a second restore can undo this one.
+If it ends before it prints "restored cluster", continue with the command that it has printed.
 Of several files, the last one with the highest revision is restored.
 `,
     );

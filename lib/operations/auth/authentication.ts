@@ -53,7 +53,7 @@ export const listUsers = (member: MemberClient) => member.call(({ auth }, call) 
  * That application would get the root role.
  * @throws EndpointProblem if an etcd request fails
  */
-export async function planAuth(client: ClusterClient, cluster: Cluster, context: Progress, force = false) {
+export async function planAuth(client: ClusterClient, cluster: Cluster, context: Progress) {
   const { signal, onLine } = context;
   const { member, value } = await client.hedged(listUsers, { signal });
   const { users } = value;
@@ -70,7 +70,7 @@ export async function planAuth(client: ClusterClient, cluster: Cluster, context:
   const conflicts = existing.flatMap((name, index) =>
     conflictOf(name, roles[index]!, withPassword.includes(name)).map((reason) => ({ name, reason })),
   );
-  if (conflicts.length > 0 && !(force && enables)) throw conflictError(conflicts, isEnabled);
+  if (conflicts.length > 0) throw conflictError(conflicts, isEnabled);
 
   const missing = managed.filter((name) => roles[existing.indexOf(name)]?.includes(ROOT) !== true);
   const switches = isEnabled !== cluster.auth;
@@ -139,19 +139,13 @@ function conflictError(
  * Enables or disables etcd authentication to match `cluster.auth`, which must be a boolean. Before enabling it, grants
  * the role root to cdktf-etcd's own users, e.g. `operator`. Safe to repeat after an interruption.
  *
- * @param force if true, authentication is enabled first, and the `UsageError` below is thrown only afterwards
  * @throws {UsageError} if an application seems to be using the name of one of cdktf-etcd's own users
  * @throws {ExternalError} if the members reject a request
  */
-export function applyAuth(
-  client: ClusterClient,
-  cluster: Cluster,
-  context: Progress,
-  force = false,
-): Promise<void> {
+export function applyAuth(client: ClusterClient, cluster: Cluster, context: Progress): Promise<void> {
   const verb = cluster.auth === true ? "enable" : "disable";
   return untilAccepted({ purpose: `${verb} authentication` }, context.signal, async () => {
-    const { member, users, missing, switches } = await planAuth(client, cluster, context, force);
+    const { member, users, missing, switches } = await planAuth(client, cluster, context);
     for (const name of missing) await grantRoot(member, name, !users.includes(name));
     if (missing.length > 0) context.onLine(`granted the role root to ${joinAnd(missing)}`);
     if (!switches) return;

@@ -1,14 +1,8 @@
 /** What `restore` does about `auth: true`, and about applications that have no user in the backup. */
-import { isDeepStrictEqual } from "node:util";
-import {
-  isRootIn,
-  listOf,
-  presentAuthentication,
-  readAuthentication,
-  type Authentication,
-} from "../../backups/authentication";
+import type { Authentication } from "../../backups/auth-buckets";
+import { isRootIn } from "../../backups/authentication";
 import type { RestoredUsers } from "../../backups/review";
-import { sourceMembers, type BackupContext } from "../../backups/take";
+import type { BackupContext } from "../../backups/take";
 import { conflictOf, managedUsers, memberUsers, updateUsers } from "../../changes/member-users";
 import { ROOT } from "../../client";
 import type { Cluster } from "../../cluster/cluster";
@@ -32,69 +26,26 @@ const RESTART_WARNING =
   "warning: after the restore, restart clients that log in with a password, or use locks or elections; " +
   "for Patroni, see docs/patroni.md";
 
-const FINISHED = "do not restore again: the data is restored, and authentication is enabled";
-
-/**
- * Warns about etcd users and roles that are new or changed compared with the restored backup. Any client could have
- * made these changes between the restore and the moment when authentication was enabled.
- *
- * @returns an error if a new or changed user has the `root` role; otherwise undefined
- */
-function reportChanges(
-  backup: Authentication,
-  now: Authentication,
-  cluster: Cluster,
-  { onLine }: BackupContext,
-): ExternalError | undefined {
-  const users = [...now.users].flatMap(([name, user]) =>
-    managedUsers(cluster).includes(name) || isDeepStrictEqual(user, backup.users.get(name)) ? [] : name,
-  );
-  const roles = [...now.roles].flatMap(([name, role]) => (role === backup.roles.get(name) ? [] : name));
-
-  const changed = [
-    ...users.map((name) => `user ${quoteForShell(name)}`),
-    ...roles.map((name) => `role ${quoteForShell(name)}`),
-  ];
-  if (changed.length > 0) {
-    onLine(
-      `warning: a client changed ${joinAnd(changed)} before authentication was enabled; review them with ${quotedCommand("grant", AS_OPERATOR)}`,
-    );
-  }
-
-  const roots = users.filter((name) => isRootIn(now, name));
-  if (roots.length === 0) return undefined;
-  const commands = roots.map((name) => `\n  ${userCommand("revoke-role", name, ROOT)}`);
-  return new ExternalError(`during the restore, a client got the role root as ${listOf(roots)}`, {
-    remedy: `to revoke the role, run:${commands.join("")}`,
-  });
-}
-
 export function restoredUsers(cluster: Cluster, context: BackupContext): RestoredUsers {
   const { withClient, onLine, signal } = context;
   let commands: string[] = [];
   let returningRoots: string[] = [];
   let hasPasswords = false;
-  let inBackup: Authentication | undefined;
 
   return {
-    async review({ file }, before) {
-      inBackup = await readAuthentication(file);
-      const { isEnabled, users } = inBackup;
-      refuseConflicts(inBackup, cluster);
+    async review(state, { keepsUsers = false, keepsAuth = false }, before) {
+      const { isEnabled, users } = state;
+      if (!keepsUsers) refuseConflicts(state, cluster);
 
       const applications = lockedOut(cluster, [], []).map(({ owner }) => owner);
       const known = [ROOT, OPERATOR, ...applications, ...cluster.members.map(({ name }) => name)];
       returningRoots = [...users.keys()].filter(
-        (name) => isRootIn(inBackup, name) && !isRootIn(before, name) && !known.includes(name),
+        (name) => !keepsUsers && isRootIn(state, name) && !isRootIn(before, name) && !known.includes(name),
       );
-
-      if (!isEnabled && cluster.auth !== true) return;
-      if (!isEnabled) {
-        onLine("this backup has no authentication; it is enabled when the members have started");
-      }
+      if (!isEnabled && !keepsAuth && !keepsUsers) return;
 
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
-      const leaves = lockedOut(cluster, [...users.keys()], withPassword);
+      const leaves = keepsUsers ? [] : lockedOut(cluster, [...users.keys()], withPassword);
       hasPasswords = leaves.some(({ hasCommonName }) => !hasCommonName);
       if (withPassword.length > 0 || hasPasswords) onLine(RESTART_WARNING);
       if (cluster.auth === false) onLine(`to apply auth: false, run ${quotedCommand("up")} afterwards`);
@@ -109,7 +60,7 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
     },
 
     apply: () =>
-      cluster.auth === true ? enableInRestored(inBackup, cluster, context) : addMemberUsers(cluster, context),
+      cluster.auth === true ? applyToRestored(cluster, context) : addMemberUsers(cluster, context),
 
     advise() {
       for (const name of returningRoots) {
@@ -163,40 +114,19 @@ async function addMemberUsers(cluster: Cluster, context: BackupContext): Promise
 }
 
 /**
- * Enables etcd authentication after a restore, for a definition with `auth: true`.
+ * Applies `auth: true` to the restored cluster, which may lack the users of new members.
  *
- * @throws {ExternalError} if that fails, or if a client made a user root while authentication was still off
+ * @throws {ExternalError} if that fails
  */
-async function enableInRestored(
-  backup: Authentication | undefined,
-  cluster: Cluster,
-  context: BackupContext,
-) {
-  const { withClient } = context;
-
-  let conflict: UsageError | undefined;
-  const now = await withClient(async (client) => {
-    await applyAuth(client, cluster, context, true).catch((error: unknown) => {
-      if (!(error instanceof UsageError)) throw error;
-      conflict = error;
-    });
-    if (backup?.isEnabled !== false) return undefined;
-    return presentAuthentication((await sourceMembers(client))[0], context);
-  }).catch((cause: unknown) => {
+async function applyToRestored(cluster: Cluster, context: BackupContext): Promise<void> {
+  try {
+    await context.withClient((client) => applyAuth(client, cluster, context));
+  } catch (cause) {
     if (!(cause instanceof CdktfEtcdError)) throw cause;
-    // The advice of the cause may be to repeat the command, which would restore again.
+    // The advice of the cause may be to repeat the command.
     throw new ExternalError(`the data is restored, but auth: true may not be applied: ${cause.message}`, {
       remedy: `do not restore again; run ${quotedCommand("up")}`,
       cause,
-    });
-  });
-
-  // This also warns about users and roles that clients changed while authentication was still off.
-  const newRoots = backup && now && reportChanges(backup, now, cluster, context);
-  const errors = [newRoots, conflict].filter((error) => error !== undefined);
-  if (errors.length > 0) {
-    throw new ExternalError(errors.map(({ message }) => message).join("; "), {
-      remedy: [FINISHED, ...errors.map(({ remedy }) => remedy)].join("\n"),
     });
   }
 }

@@ -21,7 +21,7 @@ import type { ChangeContext, PhaseWork } from "./phase";
 export async function newCluster({ cluster, deployment, options }: ChangeContext): Promise<PhaseWork> {
   if (deployment.isNew !== true) return NO_WORK;
 
-  await refuseEmptyCluster(deployment.backups());
+  await refuseEmptyCluster(deployment.backups(), await deployment.readRestore());
   if (TRAITS[cluster.target].isOnThisMachine) {
     refuseOtherFolder(cluster.name, definitionFile(options));
     return NO_WORK;

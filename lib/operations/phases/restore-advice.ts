@@ -21,7 +21,8 @@ export async function withRestoreAdvice<T>(
     if (!(error instanceof LostDataError) || hasNeverRun(survey.clusterState)) throw error;
 
     const backups = await oldestFirst(deployment.backups()).catch(() => []);
-    const advice = restoreAdvice(restoreLatestAdvice(backups), survey, options);
+    const last = await deployment.readRestore().catch(() => undefined);
+    const advice = restoreAdvice(restoreLatestAdvice(backups, last), survey, options);
     if (error.remedy !== undefined) advice.unshift(error.remedy);
     throw new ExternalError(error.message, { remedy: advice.join("\n"), cause: error });
   }

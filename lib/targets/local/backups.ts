@@ -73,7 +73,8 @@ export class LocalBackupStore implements BackupStore {
   }
 
   async problems(): Promise<BackupProblem[]> {
-    const missingData = hasNoData(this.stateDir) ? await missingDataProblem(this) : undefined;
+    if (!hasNoData(this.stateDir)) return [];
+    const missingData = await missingDataProblem(this, readRestore(this.stateDir));
     return missingData === undefined ? [] : [missingData];
   }
 }

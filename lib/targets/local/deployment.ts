@@ -24,8 +24,9 @@ import {
   type Survey,
   type Teardown,
   type TeardownRequest,
+  type Work,
 } from "../target";
-import { discardPrepared, LocalBackupStore, readRestore } from "./backups";
+import { discardPrepared, LocalBackupStore, readRestore, writeRestore } from "./backups";
 import { LOCK_FILE } from "./cluster-lock";
 import { currentEtcd } from "./current-etcd";
 import { findEtcd } from "./find-etcd";
@@ -40,7 +41,6 @@ import { LocalRestoreMachines } from "./restore-machines";
 export class LocalDeployment implements Deployment {
   readonly unreachable = [];
   readonly savedMembers: ClusterState["listed"];
-  readonly cancelRestore = () => NO_WORK;
   private readonly stateDir: string;
 
   constructor(
@@ -62,6 +62,10 @@ export class LocalDeployment implements Deployment {
 
   readRestore(): Promise<Restore | undefined> {
     return Promise.resolve(readRestore(this.stateDir));
+  }
+
+  cancelRestore(canceled: Restore): Work {
+    return { ...NO_WORK, run: () => writeRestore(this.stateDir, canceled) };
   }
 
   preflight(): Promise<void> {

@@ -84,14 +84,19 @@ export class LocalRestoreMachines implements RestoreMachines {
     const { cluster, stateDir, io } = this;
     await stopMembers(cluster, (name, { message }) => io.onLine(`${name}: ${message}`));
 
-    const script = `${renderTemplate("scripts/last-revision.bash")}last_revision "$0"`;
+    const script = `${renderTemplate("scripts/last-revision.bash")}last_revision "$0" "$1"`;
     const stopped = this.names.map(async (member) => {
       const folder = memberFolder(stateDir, member);
       const file = databaseIn(folder.dataDir);
-      const revision = parseRevision((await runProgram("bash", ["-c", script, file])).stdout);
+      const [revision, authRevision] = await Promise.all(
+        ["keys", "auth"].map(async (subject) =>
+          parseRevision((await runProgram("bash", ["-c", script, file, subject])).stdout),
+        ),
+      );
       return {
         state: stopStateOf(walFilesOf(folder)),
         database: existsSync(file) ? { member, revision } : undefined,
+        authRevision,
       };
     });
     return Promise.all(stopped);

@@ -17,7 +17,7 @@ import { withAbsoluteTls } from "../../project/trust";
 import { renderEnvFile } from "../../rendering/env-file";
 import type { StateLocation } from "../../terraform/state";
 import type { Deployment, DeploymentTarget, LogRequest, MemberFile, MemberLog, OpenOptions } from "../target";
-import { LocalBackupStore } from "./backups";
+import { LocalBackupStore, readRestore } from "./backups";
 import { withClusterLock } from "./cluster-lock";
 import { currentEtcd } from "./current-etcd";
 import { LocalDeployment } from "./deployment";
@@ -48,7 +48,7 @@ export class LocalTarget implements DeploymentTarget {
     const outputs = readOutputs(stateDir);
     // The usual advice for a cluster that is not deployed is `up`.
     if (outputs === undefined && hasNoData(stateDir)) {
-      await refuseEmptyCluster(new LocalBackupStore(stateDir));
+      await refuseEmptyCluster(new LocalBackupStore(stateDir), readRestore(stateDir));
     }
     return outputs;
   }

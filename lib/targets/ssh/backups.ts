@@ -180,8 +180,8 @@ export class SshBackupStore implements BackupStore {
   }
 
   async problems(): Promise<BackupProblem[]> {
-    const { cluster, wanted, hasNoData } = this.fleet;
-    const missingData = hasNoData ? await missingDataProblem(this) : undefined;
+    const { cluster, wanted, hasNoData, record } = this.fleet;
+    const missingData = hasNoData ? await missingDataProblem(this, record.restore) : undefined;
     if (missingData !== undefined) return [missingData];
 
     const listings = await this.read();

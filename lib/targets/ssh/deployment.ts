@@ -22,6 +22,7 @@ import {
   type SurveyRequest,
   type Teardown,
   type TeardownRequest,
+  type Work,
 } from "../target";
 import { describeRepairs } from "./access";
 import { SshBackupStore } from "./backups";
@@ -37,7 +38,6 @@ const FORCING_LINE = `ETCD_FORCE_NEW_CLUSTER from ${MACHINE.envFile}`;
 
 /** Inspects, changes, restores and removes a cluster on the user's own machines, over open SSH connections. */
 export class SshDeployment implements Deployment {
-  readonly cancelRestore = () => NO_WORK;
   readonly savedMembers: ClusterState["listed"];
   /**
    * Installs, starts and stops members over SSH. It can install etcd only after {@link preflight} has detected the
@@ -82,6 +82,10 @@ export class SshDeployment implements Deployment {
 
   readRestore(): Promise<Restore | undefined> {
     return Promise.resolve(this.fleet.record.restore);
+  }
+
+  cancelRestore(canceled: Restore): Work {
+    return { ...NO_WORK, run: () => this.fleet.save({ restore: canceled }) };
   }
 
   async preflight(isDryRun = false): Promise<void> {

@@ -83,11 +83,19 @@ export class SshRestore implements RestoreMachines {
     });
 
     const stopped = this.fleet.own.map(async (host) => {
-      const { logFiles = "", revision } = await host.run([["log_files"], ["database_revision"]]);
+      const {
+        logFiles = "",
+        revision,
+        authRevision,
+      } = await host.run([["log_files"], ["database_revision"]]);
       const { name: member, address } = host.machine;
       const database =
         revision === undefined ? undefined : { member, address, revision: parseRevision(revision) };
-      return { state: stopStateOf(logFiles.split("\n")), database };
+      return {
+        state: stopStateOf(logFiles.split("\n")),
+        database,
+        authRevision: parseRevision(authRevision),
+      };
     });
     return Promise.all(stopped);
   }

@@ -1,4 +1,6 @@
 /** Runs the real sequence of `restore` against the model. */
+import { planAccess } from "../../../lib/backups/access";
+import { authenticationOf } from "../../../lib/backups/auth-buckets";
 import {
   backupName,
   type Backup,
@@ -7,7 +9,8 @@ import {
   type Restore,
   type RestoreMachines,
 } from "../../../lib/backups/backup";
-import { dryRunRestore, restore, type RestoreIo, type RestoreRequest } from "../../../lib/backups/restore";
+import { dryRunRestore, restore, type RestoreIo } from "../../../lib/backups/restore";
+import type { RestoreRequest } from "../../../lib/backups/restore-source";
 import type { RestoreContext } from "../../../lib/backups/review";
 import { DamagedSnapshotError, type Snapshot } from "../../../lib/backups/snapshot-file";
 import { placeholderMember } from "../../../lib/changes/cluster-state";
@@ -220,7 +223,20 @@ function ioOf(restores: Restores, run: Run, machines: ModelRestoreMachines): Res
     rmSync: () => undefined,
     fetchSnapshot: (backup) =>
       run.read("fetch the backup", () => snapshotOf(backupName(backup), backup.revision)),
-    review: (source) => run.read("review", () => ({ ...source, presentRevision: presentRevision() })),
+    review: (source, last, context) =>
+      run.read("review", () => ({
+        ...source,
+        presentRevision: presentRevision(),
+        access: planAccess(
+          authenticationOf({}),
+          { authentication: undefined, isCurrent: false },
+          last,
+          context,
+        ),
+      })),
+    replaceUsers: notModelled,
+    drill: notModelled,
+    readAuthRevision: notModelled,
     sourceMembers: () =>
       run.read("ask the members", () => {
         const revision = presentRevision();

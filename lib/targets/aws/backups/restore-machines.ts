@@ -7,6 +7,7 @@
 import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "../../../backups/backup";
+import { isPending } from "../../../backups/restore-record";
 import { withCompressed, type Snapshot } from "../../../backups/snapshot-file";
 import { UndoError } from "../../../backups/undo-error";
 import { stopLeaderLast } from "../../../changes/stop-all";
@@ -57,6 +58,8 @@ interface Reply {
   readonly databaseBytes?: unknown;
   /** Latest etcd revision in a member's database, if it has one. Reported when the member is stopped for a restore. */
   readonly revision?: unknown;
+  /** Revision of the users in that database, if authentication is enabled. */
+  readonly authRevision?: unknown;
   /** Paths of the files of a stopped member's write-ahead log. */
   readonly logFiles?: unknown;
 }
@@ -96,7 +99,7 @@ export class AwsRestoreMachines implements RestoreMachines {
     await this.options.checkLock();
 
     // Members cannot read the backups, which contain keys that have been deleted since.
-    if (snapshot.isDefragmented === true) {
+    if (snapshot.isChanged === true) {
       await withCompressed(snapshot, this.io.signal, (file) => this.bucket.upload(file, RESTORE_KEYS.backup));
     } else await this.bucket.copy(objectOf(restore.backup), RESTORE_KEYS.backup);
 
@@ -119,9 +122,10 @@ export class AwsRestoreMachines implements RestoreMachines {
       return [...(await this.complete(request))];
     });
 
-    return replies.map(([member, { logFiles, revision }]) => ({
+    return replies.map(([member, { logFiles, revision, authRevision }]) => ({
       state: stopStateOf([logFiles].flat().map(String)),
       database: revision === undefined ? undefined : { member, revision: parseRevision(revision) },
+      authRevision: parseRevision(authRevision),
     }));
   }
 
@@ -150,22 +154,22 @@ export class AwsRestoreMachines implements RestoreMachines {
   }
 
   /**
-   * Cancels an unfinished restore, and starts the members with their old data. Call this only if no member has switched
-   * to the restored data yet.
+   * Cancels an unfinished restore: starts the members with their old data, and saves the given record. Call this only
+   * if no member has switched to the restored data yet.
    */
   async cancel(restore: Restore): Promise<void> {
     const { silent } = await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
     await this.options.checkLock();
     // Machines that are down need the request when they come back. The next `up` checks them again.
     if (silent.length > 0) return;
-    await this.bucket.delete(RESTORE_KEYS.request);
-    await this.deleteCopiesAnd(RESTORE_KEYS.record);
+    await this.deleteCopiesAnd(RESTORE_KEYS.request);
+    await this.bucket.writeJson(RESTORE_KEYS.record, restore);
   }
 
   private async discardPrepared(restore: Restore): Promise<void> {
     // Canceling also starts members, which an unfinished restore may have stopped.
     const last = (await this.bucket.readJson(RESTORE_KEYS.record))?.value as Restore | undefined;
-    if (last !== undefined && last.phase !== "done") return;
+    if (isPending(last)) return;
 
     await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
     await this.options.checkLock();
@@ -229,7 +233,7 @@ export class AwsRestoreMachines implements RestoreMachines {
           `to see why, run: ${consoleCommand(outputs, first)}`,
           WAIT_LONGER,
           `if the instance is broken, terminate it; its data volume is kept: aws ec2 terminate-instances --region ${outputs.aws?.region} --instance-ids ${instanceId}`,
-          "then run the same command again, which creates missing instances",
+          "then continue the restore, which creates missing instances",
         ].join("\n"),
       },
     );

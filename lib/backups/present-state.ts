@@ -1,0 +1,152 @@
+/** Inspects the cluster before a restore overwrites it. */
+import { rmSync } from "node:fs";
+import { rootRoleRemedy } from "../changes/membership";
+import { isAboutUser, isAuthEnabled, settle, type ClusterClient } from "../client";
+import { getStatus } from "../client/member-status";
+import { quorum, type Cluster } from "../cluster/cluster";
+import { quotedCommand } from "../common/advice";
+import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
+import type { PresentAccess } from "./access";
+import { readAuthentication } from "./auth-buckets";
+import { presentAuthentication } from "./authentication";
+import type { BackupFacts, Restore } from "./backup";
+import { hasMixedData, isPending, restoreCommand } from "./restore-record";
+import { selectBackup } from "./select";
+import {
+  AccessDeniedError,
+  fetchSnapshot,
+  sourceMembers,
+  type BackupContext,
+  type SourceMember,
+} from "./take";
+
+interface Context extends BackupContext {
+  readonly cluster: Cluster;
+  readonly savedMembers?: readonly unknown[] | undefined;
+  readonly withUsers?: boolean | undefined;
+}
+
+export interface PresentState extends PresentAccess {
+  /** The best member from which to back up the present data; undefined if none can be read. */
+  readonly member: SourceMember | undefined;
+}
+
+interface Observation extends PresentState {
+  /** Why the users are unknown, although a quorum may have some that must stay. */
+  readonly doubt?: string | undefined;
+}
+
+const WITH_USERS = "to restore the users of the backup instead, add --with-users";
+
+/**
+ * Returns the best member, and the present users.
+ *
+ * @throws {ExternalError} if the users would stay, but cannot be read
+ */
+export async function readPresentState(
+  backup: BackupFacts,
+  last: Restore | undefined,
+  context: Context,
+): Promise<PresentState> {
+  const { doubt, ...present } = await observe(backup, last, context);
+  if (present.isCurrent || context.withUsers === true) return present;
+  if (isPending(last) && last.keepsUsers === true) {
+    return { ...present, ...(await savedUsers(last, context)) };
+  }
+  // Members that an interrupted restore has started may hang, and their users are those of its backup.
+  if (doubt === undefined || hasMixedData(last)) return present;
+
+  throw new ExternalError(`cannot read the present users: ${doubt}`, {
+    remedy: `see ${quotedCommand("verify")}, and retry, with a longer --call-timeout if the members are slow\n${WITH_USERS}`,
+  });
+}
+
+/** Reads the users that an interrupted restore would have kept. It may have stopped the members that had them. */
+async function savedUsers(last: Restore, context: Context): Promise<PresentAccess> {
+  const { usersIn } = last;
+  const unreadable = (reason: string): ExternalError => {
+    const start = hasMixedData(last)
+      ? []
+      : [`run ${quotedCommand("up")}, so that the members show their users`];
+    return new ExternalError(
+      `cannot read the users that the interrupted restore would have kept: ${reason}`,
+      {
+        remedy: [...start, WITH_USERS].join("\n"),
+      },
+    );
+  };
+  if (usersIn === undefined) throw unreadable("no backup has them");
+
+  try {
+    const { file } = await fetchSnapshot(await selectBackup(context.store, { name: usersIn }), context);
+    const authentication = await readAuthentication(file).finally(() => rmSync(file));
+    return { authentication, isCurrent: true, usersIn };
+  } catch (error) {
+    throw error instanceof ExternalError ? unreadable(error.message) : error;
+  }
+}
+
+async function observe(
+  { kind }: BackupFacts,
+  last: Restore | undefined,
+  context: Context,
+): Promise<Observation> {
+  try {
+    return await context.withClient((client) => askMembers(client, context));
+  } catch (error) {
+    if (!(error instanceof CdktfEtcdError) || error instanceof UsageError) throw error;
+
+    // The restore that is undone may have locked the user out. The stopped members still give their final state.
+    const isUndo = kind === "before-restore" && context.withUsers === true;
+    if (error instanceof AccessDeniedError && !isUndo) {
+      let remedy = rootRoleRemedy();
+      if (last?.undo !== undefined && last.replacesUsers !== false) {
+        remedy += `\nto undo the last restore, which needs no user, run: ${restoreCommand(last.undo, { withUsers: true })}`;
+      }
+      throw new AccessDeniedError(error.message, { remedy });
+    }
+    return unknownState(error, context);
+  }
+}
+
+function unknownState({ message }: Error, { onLine }: Context): PresentState {
+  onLine(`cannot read the present state: ${message}`);
+  return { member: undefined, authentication: undefined, isCurrent: false };
+}
+
+async function askMembers(client: ClusterClient, context: Context): Promise<Observation> {
+  const members = await settle(sourceMembers(client));
+  if (!members.ok) {
+    return { ...unknownState(members.problem, context), doubt: await signOfQuorum(client, context) };
+  }
+
+  const [member] = members.value;
+  const users = await settle(presentAuthentication(member, context));
+  if (!users.ok && isAboutUser(users.problem.kind)) throw new AccessDeniedError(users.problem.message);
+  const authentication = users.ok ? users.value : undefined;
+
+  const state = { member, authentication, isCurrent: member.hasQuorum && authentication !== undefined };
+  if (state.isCurrent || authentication?.isEnabled === false) return state;
+  if (!member.hasQuorum) return { ...state, doubt: await signOfQuorum(client, context) };
+
+  // Without authentication, no users have to stay.
+  const isEnabled = await settle(isAuthEnabled(member.client));
+  if (isEnabled.ok && !isEnabled.value) return state;
+  return { ...state, doubt: users.ok ? `the database of ${member.name} is damaged` : users.problem.message };
+}
+
+/** Returns why members that have failed a read may only be slow; undefined if they have no quorum. */
+async function signOfQuorum({ all }: ClusterClient, context: Context): Promise<string | undefined> {
+  const { cluster, savedMembers = [], withUsers } = context;
+  if (cluster.auth === false || withUsers === true) return undefined;
+
+  const answers = await Promise.all(all.map((member) => settle(getStatus(member))));
+  if (answers.some((answer) => answer.ok && answer.value.leaderId !== undefined)) {
+    return "the members have a leader, but complete no read";
+  }
+
+  // A member that waits for a quorum does not respond either, but then most others are down.
+  const silent = answers.filter((answer) => !answer.ok && answer.problem.kind === "timed-out");
+  const size = Math.max(all.length, savedMembers.length);
+  return silent.length >= quorum(size) ? "the members accept connections, but do not respond" : undefined;
+}
