@@ -45,14 +45,14 @@ async function setUp() {
 
 test("restore: a repeat after a partly written record keeps the new writes, and prints the whole undo", async () => {
   const { network, name, restore, restoreUntil, hasAllWrites } = await setUp();
-  expect(await restoreUntil("done")).toContain("run the same command again to continue it");
+  expect(await restoreUntil("done")).toContain(`to continue it, run: cdktf-etcd restore --from ${name}\n`);
   const restored = network.current;
 
   const { code, output, undo } = await restore({ name });
 
   expect([code, hasAllWrites(undo)], output).toEqual(["ERR_USAGE", true]);
   expect(network.current).toBe(restored);
-  expect(output).toMatch(/backup take.*\n.*add --start-over/);
+  expect(output).toMatch(/backup take.*\nto undo the last restore.*\n.*add --start-over/);
   expect((await restore({ name, startOver: true })).code).toBeUndefined();
   expect(network.current).not.toBe(restored);
 });
@@ -60,7 +60,9 @@ test("restore: a repeat after a partly written record keeps the new writes, and 
 test("restore --start-over: advises continuing without that option", async () => {
   const { restores, name, restore } = await setUp();
   restores.brokenWrite = { after: 2, isStored: false };
-  expect((await restore({ name, startOver: true })).output).toContain("again without --start-over");
+  expect((await restore({ name, startOver: true })).output).toContain(
+    `to continue it, run: cdktf-etcd restore --from ${name}\n`,
+  );
   restores.brokenWrite = undefined;
   expect((await restore({ name })).output).toMatch(/^continuing[^]*restored cluster/);
 });
@@ -128,19 +130,20 @@ test("restore: completes the undo of an unfinished restore even after a failed -
   restores.brokenWrite = undefined;
 
   const refusal = await restore({ name: live, dryRun: true });
-  const [, advised] = /lacks the last writes[^]*not finished; .* --from (\S+)`/.exec(refusal.output) ?? [];
+  const [, advised] = /lacks the last writes[^]*not finished; .* --from (\S+)\n/.exec(refusal.output) ?? [];
   expect(advised, refusal.output).toBe(name);
   const { code, output, undo } = await restore({ name: advised });
 
   expect([code, hasAllWrites(undo)], output).toEqual([undefined, true]);
 });
 
-test("restore: repeats a finished restore if the cluster does not serve", async () => {
+test("restore: repeats a finished restore only with --start-over, even if the cluster does not serve", async () => {
   const { simulation, name, restore } = await setUp();
   await restore({ name });
   const faults = [0, 1].map((machine) => ({ fault: "crash", machine }) as const);
   simulation.change({ edits: [], faults });
-  expect((await restore({ name })).output).toContain("restored cluster");
+  expect((await restore({ name })).output).toMatch(/already restored\n.*run `cdktf-etcd up`/);
+  expect((await restore({ name, startOver: true })).output).toContain("restored cluster");
 });
 
 test.for(["serves", "is down"])(
@@ -149,13 +152,15 @@ test.for(["serves", "is down"])(
     const { simulation, restores, name, restore } = await setUp();
     restores.isStoreFull = true;
     if (state === "is down") simulation.change({ edits: [], faults: [{ fault: "down", machine: 0 }] });
-    expect((await restore({ name })).output).toMatch(/run the same command again.*\n.*add --without-undo$/);
+    expect((await restore({ name })).output).toMatch(/to (retry|continue), run: [^]*\n.*add --without-undo$/);
 
     const { code, output } = await restore({ name, withoutUndo: true });
 
     expect(code, output).toBeUndefined();
     expect(output).toMatch(/restored cluster.*\nno undo was saved.*data\.before-/);
-    expect((await restore({ name })).output).toMatch(/already restored\nno undo was saved.*data\.before-/);
+    expect((await restore({ name })).output).toMatch(
+      /already restored\n[^]*\nno undo was saved.*data\.before-/,
+    );
   },
 );
 
@@ -170,13 +175,15 @@ test("restore: only warns if the last undo cannot be completed, and --without-un
   expect(repeated.output).not.toContain("--without-undo");
 
   const { output } = await restore({ name: other, withoutUndo: true });
-  expect(output).toMatch(/^to undo the previous restore.*\n.*old data directories.*\nrestored cluster/);
+  expect(output).toMatch(
+    /^to undo the previous restore.*\n.*old data directories.*\nif this is interrupted.*\nrestored cluster/,
+  );
 });
 
 test("restore: does not name --without-undo for other failures, or after it has replaced the data", async () => {
   const { restores, name, other, restore } = await setUp();
   restores.brokenWrite = { after: 0, isStored: false };
-  expect((await restore({ name })).output).toMatch(/to keep the present data$/);
+  expect((await restore({ name })).output).toMatch(/to keep the present data instead, run `cdktf-etcd up`$/);
 
   restores.brokenWrite = { after: 2, isStored: false };
   await restore({ name: other });

@@ -69,6 +69,8 @@ async function play(
   let unfinishedSince = 0;
   /** The same for the last finished restore, including the unfinished ones that it has replaced. */
   let finishedSince = 0;
+  /** The backup of the last finished restore. */
+  let finished: string | undefined;
 
   /** @param since index in `restores.replaced` of the data that a printed undo must have */
   const expectUndo = (lines: readonly string[], since: number): void => {
@@ -90,8 +92,8 @@ async function play(
     interruption?: Interruption,
   ): Promise<Error | undefined> => {
     const last = project.restore;
-    const isRepeat = last?.phase === "done" && backupName(last.backup) === request.name && !request.startOver;
-    const mustRefuse = isRepeat && network.isServing(network.current!) && interruption === undefined;
+    const resumes = last !== undefined && last.phase !== "done" && backupName(last.backup) === request.name;
+    const isRepeat = finished === request.name && !resumes && !request.startOver;
     let printed: readonly string[] = [];
     const command = (run: Run): Promise<unknown> => {
       printed = run.lines;
@@ -105,15 +107,17 @@ async function play(
     trace.push(...lines.map((line) => `  > ${line}`));
     if (lines.some((line) => line.startsWith("continuing"))) covered.add("continued");
 
-    if (mustRefuse) expect(error, "lost write: a finished restore is repeated").toBeInstanceOf(UsageError);
+    if (isRepeat && !(error instanceof Killed))
+      expect(error, "lost write: a finished restore is repeated").toBeInstanceOf(UsageError);
     if (error instanceof UsageError) {
       expect([isRepeat, project.restore?.token]).toEqual([true, last?.token]);
-      expectUndo(lines, finishedSince);
+      if (last?.phase === "done") expectUndo(lines, finishedSince);
       covered.add("repeat refused");
     }
 
     if (project.restore?.phase === "done" && unfinishedSince < restores.replaced.length) {
       [finishedSince, unfinishedSince] = [unfinishedSince, restores.replaced.length];
+      finished = request.name;
       if (remedy?.startsWith("the restore is not finished") === true) covered.add("partly written");
     }
     if (error instanceof Killed || !lines.some((line) => line.startsWith("restored"))) return error;
