@@ -7,6 +7,7 @@ import { planPki } from "../../../lib/pki/plan";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
 import { ACCOUNT_ID } from "../../support/aws/emulator";
 import { corruptOnMachine } from "../../support/corruption";
+import { printedRestore, restoreLatest } from "../../support/drivers/restore-advice";
 import { LARGE_SNAPSHOT_BYTES } from "../../support/fill";
 import { backupNames, expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { expectBooted, Lab } from "../../support/lab/lab";
@@ -104,9 +105,8 @@ describe("faults on AWS", IN_LAB, () => {
     expect(await etcdctl(lab, "get /app/a")).toContain("precious");
     await shell(lab, "etcd-1", `ls ${MACHINE.dataDir}.before-*/member/snap/db`);
 
-    const [, restoredRevision, undo = ""] =
-      /revision is now (\d+)[^]*to undo.* --from (\S+)/.exec(output) ?? [];
-    await succeeds(lab.change("restore", "--from", undo));
+    const [, restoredRevision] = /revision is now (\d+)/.exec(output) ?? expect.fail(output);
+    await succeeds(lab.change(...printedRestore(output, "to undo this")));
     expect(await etcdctl(lab, "get /app/a")).toBe("");
     const { lost } = await load.check();
     expect(lost.filter(({ revision }) => revision < Number(restoredRevision))).toEqual([]);
@@ -179,7 +179,8 @@ describe("faults on AWS", IN_LAB, () => {
       "etcd-0",
       `sleep 1; F=${file}; echo ${start} | base64 -d >$F; etcd-bucket put $F backups/hourly.db.gz`,
     );
-    expect((await lab.change("restore")).output).toMatch(/error: .*damaged/);
+    const restore = () => restoreLatest((args) => lab.change(...args));
+    expect((await restore()).output).toMatch(/error: .*damaged/);
     expect(JSON.stringify((await lab.verify()).failures)).toContain("damaged");
     await shell(
       lab,
@@ -195,7 +196,7 @@ describe("faults on AWS", IN_LAB, () => {
       "cd /var/lib/etcd; fallocate -l $(($(stat -fc '%a * %S' .) - 200000000)) filler",
     );
     await lab.define({ members: 5 });
-    const { output } = await lab.change("restore");
+    const { output } = await restore();
     await lab.define({ members: 3 });
     expect(output).toMatch(/data of etcd-0, etcd-1 and etcd-2\nto change the members to .*etcd-4, run/);
     expect(output).toMatch(/etcd-1: .* of free space[^]*no member was stopped/);

@@ -10,6 +10,7 @@ import { MACHINE } from "../../../lib/rendering/machine-layout";
 import { SHORT_CHECK } from "../../support/aws/aws-project";
 import { DEPLOY, printed } from "../../support/aws/shared-steps";
 import { awsDriver } from "../../support/drivers/aws";
+import { printedRestore, restoreLatest } from "../../support/drivers/restore-advice";
 import { FILL_ABOVE_LIMIT } from "../../support/fill";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { Lab } from "../../support/lab/lab";
@@ -57,11 +58,11 @@ async function destroy(...names: readonly string[]): Promise<void> {
 }
 
 /** Starts a restore. When etcd-0 is about to start or stop etcd, kills the command and cuts all power. */
-async function cutPowerAt(verb: "start" | "stop"): Promise<void> {
+async function cutPowerAt(verb: "start" | "stop", backup: string): Promise<void> {
   const wrapper = "/usr/local/sbin/systemctl";
   const hang = `case "$*" in ${verb}*etcd.service) rm $0; sleep infinity ;; esac; exec /usr/bin/systemctl "$@"`;
   await shell(lab, "etcd-0", `printf '#!/bin/sh\\n%s\\n' '${hang}' >${wrapper}; chmod +x ${wrapper}`);
-  const killed = lab.change("restore");
+  const killed = lab.change("restore", "--from", backup);
   const hanging = vi.waitFor(() => shell(lab, "etcd-0", `test ! -e ${wrapper}`), WAIT);
   await Promise.race([hanging, killed.then(({ output }) => expect.fail(output))]);
   const { output } = await lab.change("restore");
@@ -92,8 +93,7 @@ describe("scenarios on AWS", IN_LAB, () => {
 
   test("up: cancels a restore after a power cut while the members stop", async () => {
     const load = await startLoad(lab);
-    await hourlyBackup(lab);
-    await cutPowerAt("stop");
+    await cutPowerAt("stop", await hourlyBackup(lab));
     expect(await succeeds(lab.change("up"))).toContain("canceling the unfinished restore");
     expect((await load.check()).problems).toEqual([]);
   });
@@ -101,7 +101,7 @@ describe("scenarios on AWS", IN_LAB, () => {
   test("restore: continues after a power cut while the data is replaced", async () => {
     const load = await startLoad(lab);
     const backup = await hourlyBackup(lab);
-    await cutPowerAt("start");
+    await cutPowerAt("start", backup);
     expect((await lab.change("up")).output).toContain("is not finished");
     expect(await succeeds(lab.change("restore"))).toContain("continuing the restore");
     await expectRestored(lab, load, backup);
@@ -116,7 +116,7 @@ describe("scenarios on AWS", IN_LAB, () => {
     await bed.succeeds(["pki", "init"]);
     expect(await bed.refuses(bed.up)).toMatch(/error: .*quorum/);
     await bed.undo();
-    await succeeds(lab.change("restore"));
+    await succeeds(restoreLatest((args) => lab.change(...args)));
     await expectRestored(lab, load, backup);
   });
 
@@ -124,7 +124,7 @@ describe("scenarios on AWS", IN_LAB, () => {
     const load = await startLoad(lab);
     const backup = await hourlyBackup(lab);
     await destroy(...NAMES);
-    await succeeds(lab.change("restore"));
+    await succeeds(restoreLatest((args) => lab.change(...args)));
     await expectRestored(lab, load, backup);
   });
 
@@ -145,7 +145,7 @@ describe("scenarios on AWS", IN_LAB, () => {
       expect(firstCommand(advice), advice).toBe("cdktf-etcd restore");
     }
 
-    await new Terminal(lab).succeeds(`${firstCommand(repeated.output)} --yes`);
+    await succeeds(restoreLatest((args) => lab.change(...args)));
     await expectRestored(lab, load, backup);
     await new Terminal(lab).succeeds(DEPLOY);
   });
@@ -181,8 +181,8 @@ describe("scenarios on AWS", IN_LAB, () => {
     ]);
     await expectRestored(lab, load, backup);
 
-    const [, restoredRevision, undo = ""] = /revision is now (\d+)[^]*to undo.* --from (\S+)/.exec(output)!;
-    await succeeds(lab.change("restore", "--from", undo));
+    const [, restoredRevision] = /revision is now (\d+)/.exec(output)!;
+    await succeeds(lab.change(...printedRestore(output, "to undo this")));
     const replaced = load.acknowledged.filter(({ revision }) => revision < Number(restoredRevision));
     expect((await load.check(replaced)).problems, "lost write").toEqual([]);
   });

@@ -18,6 +18,7 @@ import { noexec } from "../../support/lab/ssh/faults";
 import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
+import { restoreAgain } from "./support/restore";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const ROLL = ["roll", "--all", "--yes", "--timeout", TIMEOUT];
@@ -247,7 +248,7 @@ describe("owners and modes", OPTIONS, () => {
   test("restore: starts the members again after new IDs", async () => {
     await lab.succeeds("backup", "take");
     await onAll(NEW_IDS, "701");
-    expect(await lab.succeeds(...RESTORE)).not.toContain("may lack");
+    expect(await restoreAgain(lab)).not.toContain("may lack");
     await expectRepaired();
   });
 

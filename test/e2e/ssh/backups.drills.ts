@@ -20,6 +20,7 @@ import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { WriteLoad } from "../../support/load/write-load";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
+import { advisedRestore, followRestore, restoreAgain } from "./support/restore";
 
 const FOLDER = "/var/backups/etcd/prod";
 
@@ -81,7 +82,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
       output = await lab.succeeds(...RESTORE);
     });
     expect(await colour()).toBe("green");
-    await lab.succeeds(...RESTORE, "--from", /to undo this, .* --from (\S+)/.exec(output)![1]!);
+    await followRestore(lab, output, "to undo this");
     expect(await colour()).toBe("");
     await etcdctl(lab, "put", "/app/colour", "green");
   });
@@ -95,14 +96,14 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     expect(await lab.succeeds("roll", "--all", "--yes", "--timeout", TIMEOUT)).toContain("may pause");
 
     await lab.on("etcd01", "etcd-backup");
-    const output = await lab.succeeds(...RESTORE);
+    const output = await restoreAgain(lab);
     expect(output.match(/restored cluster prod|saved the final state/g)).toEqual([
       "restored cluster prod",
       "saved the final state",
     ]);
 
-    const [, restoredRevision, undo = ""] = /revision is now (\d+)[^]*to undo.* --from (\S+)/.exec(output)!;
-    await lab.succeeds(...RESTORE, "--from", undo);
+    const [, restoredRevision] = /revision is now (\d+)/.exec(output)!;
+    await followRestore(lab, output, "to undo this");
     const replaced = load.acknowledged.filter(({ revision }) => revision < Number(restoredRevision));
     expect((await load.check(replaced)).problems, "lost write").toEqual([]);
 
@@ -114,7 +115,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     await lab.on("etcd01", "etcd-backup");
     await lab.on("etcd01", 'truncate --size=-100 "$1"', `${FOLDER}/${(await backupsOn("etcd01")).at(-1)}`);
     await underLoad(lab, async () => {
-      expect(await refuses(lab, RESTORE)).toContain("damaged");
+      expect(await refuses(lab, await advisedRestore(lab))).toContain("damaged");
       expect(await refuses(lab, ["verify"])).toContain("damaged");
     });
   });
@@ -135,7 +136,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
 
   test("restore: continues after a power cut while the members switch their data", async () => {
     await backUpAnd(async () => {
-      await interrupt(lab, RESTORE, "moved its data", "a power cut");
+      await interrupt(lab, await advisedRestore(lab), "moved its data", "a power cut");
       await lab.succeeds(...RESTORE);
     });
     expect(await up(lab)).toContain("no changes");
@@ -148,7 +149,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
       for (const name of THREE.slice(1)) await lab.machine(name).cutPower();
       await lab.define({ members });
       expect(await refuses(lab, UP, members)).toContain("cdktf-etcd restore");
-      const output = await lab.succeeds(...RESTORE);
+      const output = await restoreAgain(lab);
       expect(output).toMatch(/is healthy[^]*still to do:[^]*hostKey of etcd04.*\n.*hostKey of etcd05/);
       expect(output).not.toMatch(/rm -rf|hostKey of etcd01/);
     });
@@ -159,7 +160,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
 
   test("restore: installs the cluster again after down --delete-data", async () => {
     await lab.succeeds("down", "--yes", "--delete-data");
-    await lab.succeeds(...RESTORE);
+    await restoreAgain(lab);
     expect(await colour()).toBe("green");
   });
 
@@ -167,7 +168,7 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     await lab.shell("rm -r pki");
     expect(await refuses(lab, RESTORE, ["etcd01"])).toContain("pki init");
     await lab.succeeds("pki", "init");
-    expect(await lab.succeeds(...RESTORE)).toContain("all clients will need new certificates");
+    expect(await restoreAgain(lab)).toContain("all clients will need new certificates");
     expect(await colour()).toBe("green");
   });
 

@@ -23,6 +23,7 @@ import type { WriteLoad } from "../../support/load/write-load";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { expectSuccess } from "../../support/succeeds";
 import { STEP_MS, WAIT } from "../../support/timeouts";
+import { restoreAgain } from "./support/restore";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const ROLL = ["roll", "--all", "--yes", "--timeout", TIMEOUT];
@@ -161,7 +162,7 @@ describe("disks", OPTIONS, () => {
   });
 
   test("up: keeps the only copy of the newest writes, which a restore brings back as documented", async () => {
-    await lab.succeeds(...RESTORE, "--start-over");
+    await restoreAgain(lab);
     await etcdctl(lab, "put", "colour", "red");
     await lab.on("etcd03", "systemctl stop etcd");
     await Promise.all(["etcd01", "etcd02"].map(returnToOldData));

@@ -5,11 +5,12 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseCluster } from "../../../lib/cluster/define";
 import { ensurePki, renewCertificates } from "../../../lib/pki/issue";
+import { endGroup } from "../../support/captured-program";
 import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
   hourlyBackup,
-  interrupt,
+  printed,
   problemRow,
   refuses,
   RESTORE,
@@ -23,6 +24,7 @@ import { daysFromNow } from "../../support/pki-project";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { Checkout } from "../../support/team-checkout";
 import { STEP_MS } from "../../support/timeouts";
+import { advisedRestore } from "./support/restore";
 
 describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () => {
   stopAfterFailure();
@@ -181,9 +183,12 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     await up(lab);
   });
 
-  test("maintain: leaves the cluster alone during an unfinished restore, until it is finished as advised", async () => {
+  test("maintain: leaves the cluster alone during a half-done restore, until it is finished as advised", async () => {
     await makeDue();
-    await interrupt(lab, RESTORE, "stopped", "Ctrl-C");
+    const running = lab.start([...CLI, ...(await advisedRestore(lab))]);
+    await printed(running, /: moved its data/);
+    endGroup(running.child, "SIGINT");
+    expect((await running.result).stderr).toMatch(/to continue it, run: cdktf-etcd restore --from/);
     const { serialNumber } = await installed("etcd01");
     const { code, stdout, stderr } = await lab.run("maintain");
     expect({ code, stdout }, stderr).toEqual({ code: 4, stdout: "" });
@@ -201,9 +206,10 @@ describe("maintain", { timeout: STEP_MS, skip: labProblem() !== undefined }, () 
     await other.succeeds("git pull -q; cdktf-etcd status");
     expect(await other.succeeds("team/pki.sh load prod; cdktf-etcd up --yes")).toContain("no changes");
 
+    const restore = (await advisedRestore(lab)).join(" ");
     for (const change of ["rm", "cp ~/operator.key"]) {
       await other.succeeds(`${change} pki/prod/clients/operator.key`);
-      for (const command of ["status", "up --yes", "maintain", "backup take", RESTORE.join(" ")]) {
+      for (const command of ["status", "up --yes", "maintain", "backup take", restore]) {
         const output = await other.fails(`cdktf-etcd ${command}`);
         expect(output, command).toContain("pki/ may be out of date");
         expect(output, command).not.toMatch(/tls\.key|openssl/);

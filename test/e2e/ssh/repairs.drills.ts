@@ -21,6 +21,7 @@ import { USER } from "../../support/lab/ssh/machine-setup";
 import { SshLab, THREE, type LabMember } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
+import { followRestore, restoreAgain } from "./support/restore";
 
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const ONE = ["etcd01"];
@@ -115,8 +116,7 @@ describe("one member", OPTIONS, () => {
     );
     await lab.define({ members: [{ name: "etcd01", address, hostKey }] });
     expect(await refuses(lab, UP, ["spare"])).toContain("run `cdktf-etcd restore`, and then the undo");
-    const [, undo = ""] = /to undo this, run: cdktf-etcd restore (.*)/.exec(await lab.succeeds(...RESTORE))!;
-    await lab.succeeds(...RESTORE, ...undo.split(" "));
+    await followRestore(lab, await restoreAgain(lab), "to undo this");
     expect(await colour()).toContain("blue");
   });
 
