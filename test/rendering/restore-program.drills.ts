@@ -2,7 +2,6 @@
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { rename, rm, stat, symlink } from "node:fs/promises";
-import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { replyKeys, RESTORE_KEYS } from "../../lib/cluster/bucket";
 import { initialCluster } from "../../lib/cluster/cluster";
@@ -10,9 +9,9 @@ import { MACHINE } from "../../lib/rendering/machine-layout";
 import { aws } from "../support/definitions";
 import { defaultEtcd } from "../support/etcd";
 import { isRoot, sh } from "../support/private-machine";
-import { RawCluster } from "../support/raw-cluster";
 import { temporaryFolder } from "../support/temporary-folder";
 import { WAIT } from "../support/timeouts";
+import { REVISIONS, saveDatabases } from "./support/databases";
 import { Ec2Surroundings } from "./support/ec2-surroundings";
 
 const cluster = aws({ members: 1 });
@@ -34,43 +33,49 @@ interface Conditions {
   readonly freeMiB?: number;
   readonly databaseMiB?: number;
   readonly failures?: number;
+  /** The database of a member that has prepared the restore. @default - a sparse file, and nothing is prepared */
+  readonly database?: string;
 }
 
 describe.skipIf(!isRoot)("etcd-restore", () => {
   let surroundings: Ec2Surroundings;
+  let folder: string;
+  let databases: Awaited<ReturnType<typeof saveDatabases>>;
   let sizeBytes: number;
 
   beforeAll(async () => {
     surroundings = await Ec2Surroundings.create(cluster);
-    const source = await RawCluster.start({ size: 1, binaries: await defaultEtcd() });
-    const folder = temporaryFolder("restore-program");
-    try {
-      const snapshot = join(folder, "db");
-      await source.etcdctl(["snapshot", "save", snapshot]);
-      sizeBytes = (await stat(snapshot)).size;
-      await sh(`gzip '${snapshot}'`);
-      await surroundings.upload(RESTORE_KEYS.backup, `${snapshot}.gz`);
-    } finally {
-      await source.stop();
-      await rm(folder, { recursive: true });
-    }
+    folder = temporaryFolder("restore-program");
+    databases = await saveDatabases(folder);
+    sizeBytes = (await stat(databases.open)).size;
+    await sh(`gzip --keep '${databases.open}'`);
+    await surroundings.upload(RESTORE_KEYS.backup, `${databases.open}.gz`);
   });
-  afterAll(() => surroundings?.remove());
+  afterAll(async () => {
+    await surroundings?.remove();
+    await rm(folder, { recursive: true });
+  });
 
-  /** Starts the program on a new machine. Its database is a sparse file, which takes no space. */
-  async function startProgram({ freeMiB = 300, databaseMiB = 1, failures = 0 }: Conditions) {
+  /** Starts the program on a new machine. */
+  async function startProgram({ freeMiB = 300, databaseMiB = 1, failures = 0, database }: Conditions) {
     const machine = await surroundings.memberMachine(member);
     onTestFinished(() => machine.remove());
     await symlink((await defaultEtcd()).etcdutl!, machine.path(MACHINE.etcdutl));
     await rename(machine.path(MACHINE.bucketProgram), machine.path(`${MACHINE.bucketProgram}.real`));
     await machine.install(MACHINE.bucketProgram, UNRELIABLE_BUCKET);
+    await machine.install("/usr/local/bin/systemctl", "#!/bin/sh");
 
+    const file = `${MACHINE.dataDir}/member/snap/db`;
+    const createData =
+      database === undefined
+        ? `truncate --size ${databaseMiB}M ${file}`
+        : `cp '${database}' ${file}; mkdir ${MACHINE.dataDir}.prepared-restored`;
     let output = "";
     const child = await machine.start(
       `mkdir ${MACHINE.mountPoint}
        mount -t tmpfs -o size=${freeMiB}m tmpfs ${MACHINE.mountPoint}
        mkdir -p ${MACHINE.dataDir}/member/snap
-       truncate --size ${databaseMiB}M ${MACHINE.dataDir}/member/snap/db
+       ${createData}
        set -a
        . ${MACHINE.envFile}
        echo $$ >/run/restore.pid
@@ -113,6 +118,15 @@ describe.skipIf(!isRoot)("etcd-restore", () => {
 
   test.each(["prepare", "upload"])("%s: reports the third failed transfer", async (step) => {
     expect(await replyTo({ step }, { failures: 3 })).toHaveProperty("error", "connection reset");
+  });
+
+  test.each([
+    ["withAuth", `${REVISIONS.users}\n`],
+    ["open", ""],
+  ] as const)("stop: reports the revisions of the database %s", async (name, authRevision) => {
+    const reply = await replyTo({ step: "stop" }, { database: databases[name] });
+
+    expect(reply).toMatchObject({ revision: `${REVISIONS.keys}\n`, authRevision });
   });
 
   test("prepare: reports that only the undo has no room", async () => {

@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { dataPaths, MACHINE } from "../../lib/rendering/machine-layout";
 import { renderTemplate } from "../../lib/rendering/template";
 import { ETCD_UID, isRoot, OPEN_ACL, PrivateMachine } from "../support/private-machine";
+import { REVISIONS, saveDatabases } from "./support/databases";
 import { traceTo, unsyncedFiles } from "./support/sync-trace";
 
 const { mountPoint } = MACHINE;
@@ -138,8 +139,19 @@ describe.skipIf(!isRoot)("scripts of the ssh target", () => {
         mkdir -p "$(dirname $link)"; ln -s /var/lib/secret $link
       done
       inspect /etc/passwd; hash_backup /var/lib/a.db.gz; database_revision`);
-    expect(output.split("\0")).toEqual(expect.arrayContaining(["tag logStart ", "tag revision "]));
+    expect(output.split("\0")).toEqual(
+      expect.arrayContaining(["tag logStart ", "tag revision ", "tag authRevision "]),
+    );
     expect(output).not.toContain("tag sha256");
+  });
+
+  test("database_revision: reports the revision of the users only if authentication is on", async () => {
+    const { open, withAuth } = await saveDatabases(machine.folder);
+    const factsOf = (file: string) => run(`install -D '${file}' ${DATABASE}; database_revision`);
+
+    const keys = `tag revision ${REVISIONS.keys}\0`;
+    expect(await factsOf(withAuth)).toBe(`${keys}tag authRevision ${REVISIONS.users}\0`);
+    expect(await factsOf(open)).toBe(`${keys}tag authRevision \0`);
   });
 
   test("closed_folders: checks the way to your own certificates, and accepts the group before its user", async () => {

@@ -61,6 +61,25 @@ describe("record", () => {
     expect(record(5, [1], { restore }).restore?.backup.member).toBe("etcd1");
   });
 
+  test("parseRecord: accepts a restore without the optional fields, as earlier releases wrote it", () => {
+    expect(record(5, [1], { restore: RESTORE }).restore).toMatchObject(RESTORE);
+  });
+
+  test("parseRecord: keeps what a restore has decided about the users and about a repetition", () => {
+    const restore = {
+      ...RESTORE,
+      isCanceled: true,
+      time: "2026-12-25T14:06:00.000Z",
+      lastFinished: BACKUP,
+      withUsers: false,
+      keepsUsers: true,
+      usersIn: `before-restore_${BACKUP}`,
+      replacesUsers: false,
+      keepsAuth: true,
+    };
+    expect(record(5, [1], { restore }).restore).toMatchObject(restore);
+  });
+
   test.each([
     { token: "../x" },
     { undo: `${BACKUP}; id` },
@@ -69,6 +88,10 @@ describe("record", () => {
     { backup: null },
     { revision: "1; id" },
     { phase: "x" },
+    { time: "yesterday" },
+    { lastFinished: "$(id)" },
+    { usersIn: "../../etc/shadow" },
+    { keepsUsers: "no" },
   ])("parseRecord: keeps only the name and the ID if the restore has %j", (change) => {
     expect(record(5, [1], { restore: { ...RESTORE, ...change } })).toEqual(record(0, []));
   });
