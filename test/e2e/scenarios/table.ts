@@ -8,6 +8,7 @@ import type { Member } from "../../support/drivers/driver";
 import { newestRelease } from "../../support/etcd";
 import type { Testbed } from "../../support/testbed";
 import { AUTHENTICATION } from "./authentication";
+import { RESTORES } from "./restore";
 import type { Scenario } from "./scenario";
 
 const ONE = { members: ["a"] } as const;
@@ -348,4 +349,10 @@ const REPAIRS: readonly Scenario[] = [
   },
 ];
 
-export const SCENARIOS: readonly Scenario[] = [...EDITS, ...REFUSALS, ...REPAIRS, ...AUTHENTICATION];
+export const SCENARIOS: readonly Scenario[] = [
+  ...EDITS,
+  ...REFUSALS,
+  ...RESTORES,
+  ...REPAIRS,
+  ...AUTHENTICATION,
+];
