@@ -36,6 +36,8 @@ interface Observation extends PresentState {
   readonly doubt?: string | undefined;
 }
 
+/** Matches the kinds of problems that show a running member, but not whether it has a quorum. */
+const RUNNING = /^(timed-out|(server|client)-certificate-.*)$/;
 const WITH_USERS = "to restore the users of the backup instead, add --with-users";
 
 /**
@@ -91,8 +93,15 @@ async function observe(
   last: Restore | undefined,
   context: Context,
 ): Promise<Observation> {
+  let doubt: string | undefined;
   try {
-    return await context.withClient((client) => askMembers(client, context));
+    return await context.withClient(async (client) => {
+      const members = await settle(sourceMembers(client));
+      if (members.ok) return readUsers(members.value[0], client, context);
+      doubt = await signOfQuorum(client, context);
+      // `withClient` explains the problem, for example by the failure of a tunnel.
+      throw members.problem;
+    });
   } catch (error) {
     if (!(error instanceof CdktfEtcdError) || error instanceof UsageError) throw error;
 
@@ -105,22 +114,17 @@ async function observe(
       }
       throw new AccessDeniedError(error.message, { remedy });
     }
-    return unknownState(error, context);
+
+    context.onLine(`cannot read the present state: ${error.message}`);
+    return { member: undefined, authentication: undefined, isCurrent: false, doubt };
   }
 }
 
-function unknownState({ message }: Error, { onLine }: Context): PresentState {
-  onLine(`cannot read the present state: ${message}`);
-  return { member: undefined, authentication: undefined, isCurrent: false };
-}
-
-async function askMembers(client: ClusterClient, context: Context): Promise<Observation> {
-  const members = await settle(sourceMembers(client));
-  if (!members.ok) {
-    return { ...unknownState(members.problem, context), doubt: await signOfQuorum(client, context) };
-  }
-
-  const [member] = members.value;
+async function readUsers(
+  member: SourceMember,
+  client: ClusterClient,
+  context: Context,
+): Promise<Observation> {
   const users = await settle(presentAuthentication(member, context));
   if (!users.ok && isAboutUser(users.problem.kind)) throw new AccessDeniedError(users.problem.message);
   const authentication = users.ok ? users.value : undefined;
@@ -135,7 +139,7 @@ async function askMembers(client: ClusterClient, context: Context): Promise<Obse
   return { ...state, doubt: users.ok ? `the database of ${member.name} is damaged` : users.problem.message };
 }
 
-/** Returns why members that have failed a read may only be slow; undefined if they have no quorum. */
+/** Returns why members that have failed a read may still have a quorum; undefined if they have none. */
 async function signOfQuorum({ all }: ClusterClient, context: Context): Promise<string | undefined> {
   const { cluster, savedMembers = [], withUsers } = context;
   if (cluster.auth === false || withUsers === true) return undefined;
@@ -146,7 +150,11 @@ async function signOfQuorum({ all }: ClusterClient, context: Context): Promise<s
   }
 
   // A member that waits for a quorum does not respond either, but then most others are down.
-  const silent = answers.filter((answer) => !answer.ok && answer.problem.kind === "timed-out");
+  const running = answers.flatMap((answer) =>
+    !answer.ok && RUNNING.test(answer.problem.kind) ? answer.problem : [],
+  );
   const size = Math.max(all.length, savedMembers.length);
-  return silent.length >= quorum(size) ? "the members accept connections, but do not respond" : undefined;
+  return running.length >= quorum(size)
+    ? `the members accept connections, but: ${running[0]!.message}`
+    : undefined;
 }
