@@ -35,10 +35,9 @@ async function setUp(members: number) {
           advice.replaceAll(/\s+/g, " "),
         ) ?? expect.fail(advice);
       let output = "";
-      for (const command of commands.filter(Boolean))
-        output += await project.run(
-          command.startsWith("restore") ? `${command} --yes ${LONG_TIMEOUT}` : command,
-        );
+      for (const command of commands.filter(Boolean)) {
+        output += command.startsWith("restore") ? await project.restoreLatest() : await project.run(command);
+      }
       await project.etcdctl("put /app/b 1");
       for (let index = 0; index < members; index += 1)
         expect(await valueOn(index), "lost write").toBe(`${GOOD}\n`);

@@ -93,7 +93,7 @@ test.for([
     expect(await project.run(`${RESTORE} ${undo} --dry-run`, 2)).toContain(folders);
     const refusal = await project.run(`${RESTORE} ${undo}`, 2);
     expect(project.cli.pids()).toEqual(pids);
-    await project.restore(/lacks the last writes.*\n.*to undo .* (--from .*)/.exec(refusal)![1]);
+    await project.restore(/lacks the last writes[^]*to undo .* (--from .*)/.exec(refusal)![1]);
     await expectOldWrites();
   },
 );
@@ -108,7 +108,7 @@ test(
     const failsSecondCheck = `[ "$2" != status ] || mkdir ${cli.folder}/checked || kill -KILL $$`;
     await cli.write("etcdutl", `#!/bin/sh\n${failsSecondCheck}\nexec ${cli.etcd.etcdutl} "$@"\n`);
     expect(await project.run(RESTORE, 4)).toMatch(
-      /to retry, run the same command again\n.*add --without-undo/,
+      /to retry, run: .* restore --from .*\n.*add --without-undo/,
     );
 
     await cli.write("etcdutl", `#!/bin/sh\nexec ${cli.etcd.etcdutl} "$@"\n`);

@@ -3,7 +3,7 @@ import { copyFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readEnvFile } from "../../lib/rendering/parse-env-file";
-import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { BackupProject, LONG_TIMEOUT, optionsAfter } from "../support/backup-project";
 import { LONG_MS } from "../support/timeouts";
 
 const PLANTED = "20200101T000000Z_r999999999999999_k1_v3.6.17_etcd-2.db.gz";
@@ -72,14 +72,13 @@ test.for(["--yes", "--yes --without-undo"])(
   async (options) => {
     const { project } = await withForgedDatabase(1e15 - 1000);
     const { dataDir } = project.cli.memberFolder("etcd-0");
-    const command = `restore ${options} ${LONG_TIMEOUT}`;
 
-    const failure = await project.run(command, 4);
+    const failure = await project.run(`restore ${options} ${LONG_TIMEOUT}`, 4);
     renameSync(dataDir, `${dataDir}-forged`);
-    await project.run(command);
+    await project.restore(optionsAfter("to continue", failure));
 
     expect(failure).toMatch(/etcd-0 is at revision \d{15}, which is higher than expected/);
-    expect(failure).toMatch(/move its data directory aside.*run the same command again/s);
+    expect(failure).toMatch(/move its data directory aside.*to continue, run/s);
     expect(await project.keys()).toEqual(["/app/first"]);
   },
 );

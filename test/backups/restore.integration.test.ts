@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient, pause, settle } from "../../lib/client";
 import { ServiceRegistry } from "../../lib/discovery";
-import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
+import { BackupProject, LONG_TIMEOUT, optionsAfter } from "../support/backup-project";
 import { CLI } from "../support/cli";
 import { LONG_MS, WAIT } from "../support/timeouts";
 
@@ -75,10 +75,10 @@ test(
 
     const pids = project.cli.pids();
     const refusal = await project.run(`restore --yes --from ${backup} ${LONG_TIMEOUT}`, 2);
-    const [, undo] =
-      /already restored\n.*to undo .* restore (.*)\n.*`cdktf-etcd backup take`\n.*add --start-over/.exec(
-        refusal,
-      ) ?? expect.fail(refusal);
+    expect(refusal).toMatch(
+      /already restored\n.*`cdktf-etcd up`.*\n.*`cdktf-etcd backup take`[^]*add --start-over/,
+    );
+    const undo = optionsAfter("to undo", refusal);
     await project.take();
     expect(project.cli.pids()).toEqual(pids);
     await expectInstances("between", "live", "old");

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { restoredRevision } from "../../lib/backups/revision";
-import { parseTime, selectBackup } from "../../lib/backups/select";
+import { parseBackupTime, parseTime, selectBackup } from "../../lib/backups/select";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
 import { checkLatestBackup } from "../../lib/verification/checks/backups";
 import { inEmptyFolder } from "../support/in-process";
@@ -24,6 +24,33 @@ test.each(["", "yesterday", "25:00", "2026-02-30T10:00", "2026-13-01T10:00"])(
     expect(() => parseTime(text, NOW)).toThrow("--at must be a time");
   },
 );
+
+function useZone(zone: string): void {
+  vi.stubEnv("TZ", zone);
+  onTestFinished(() => void vi.unstubAllEnvs());
+}
+
+test.each([
+  ["Europe/Berlin", "12:30", "2026-12-25T11:30Z", "2026-12-24T12:30Z"],
+  ["Europe/Berlin", "2026-07-01 12:30", "2026-07-01T10:30Z", "2026-07-01T12:30Z"],
+  ["America/St_Johns", "08:00:10", "2026-12-25T11:30:10Z", "2026-12-25T08:00:10Z"],
+  ["Europe/London", "11:30", "2026-12-25T11:30Z", "2026-12-25T11:30Z"],
+])("--at: in %s, refuses %s, and offers both readings", async (zone, text, ...readings) => {
+  useZone(zone);
+  const { remedy } = (await Promise.resolve()
+    .then(() => parseBackupTime(text, NOW))
+    .catch((error: unknown) => error)) as { remedy: string };
+
+  const offers = [...remedy.matchAll(/--at '?([^',]+)'?, which is (.*)/g)];
+  const expected = readings.map((time) => new Date(time));
+  expect(offers.map(([, value]) => parseBackupTime(value!, NOW))).toEqual(expected);
+  expect(offers.map(([, , shown]) => parseBackupTime(shown!, NOW))).toEqual(expected);
+});
+
+test("--at: needs no zone on a machine that uses UTC", () => {
+  useZone("UTC");
+  expect(parseBackupTime("11:05", NOW)).toEqual(new Date("2026-12-25T11:05Z"));
+});
 
 test("backups: only complete, regular backups are selected by time", async () => {
   const store = new LocalBackupStore(`${inEmptyFolder()}/demo`);

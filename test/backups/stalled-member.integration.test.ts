@@ -2,7 +2,7 @@
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { BackupProject } from "../support/backup-project";
+import { BackupProject, optionsAfter } from "../support/backup-project";
 import { LONG_MS, WAIT } from "../support/timeouts";
 
 /** Returns a cluster with a backup and a later key. The next restore freezes all members that are running. */
@@ -44,14 +44,13 @@ test("restore: saves the undo after a short stall, with one member down", { time
 test("restore: stops no member during a long stall, and works after it", { timeout: LONG_MS }, async () => {
   const project = await stallingProject();
   const pids = project.cli.pids();
-  expect(await project.run("restore --yes", 4)).toMatch(
-    /error: no response.*waiting for a disk.*no member was stopped; to retry, run the same command again/s,
-  );
+  const failure = await project.run("restore --yes", 4);
+  expect(failure).toMatch(/error: no response.*waiting for a disk.*no member was stopped/s);
 
   await project.cli.signal("etcd-0", "SIGCONT");
   expect(project.cli.pids()).toEqual(pids);
   expect(await project.keys(), "lost write").toEqual(["/app/late"]);
 
-  await project.run("restore --yes");
+  await project.restore(optionsAfter("to retry", failure));
   expect(await project.keys()).toEqual([]);
 });

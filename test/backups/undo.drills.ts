@@ -50,27 +50,35 @@ test(
     );
     await project.cli.shell("echo new | $CLI etcdctl user passwd root --interactive=false");
 
-    const toOpen = await beforeQuestion(project, `--from ${open}`);
+    const keeping = await beforeQuestion(project, `--from ${old}`);
+    expect(keeping).toMatch(
+      /stay as they are; with --with-users:\n {2}users that would be deleted: operator\n/,
+    );
+    expect(keeping).not.toContain("locked out");
+    expect(await beforeQuestion(project, `--from ${open} --with-users`)).not.toContain("turned off");
+    await project.cli.define({ members: 1, auth: false });
+    const toOpen = await beforeQuestion(project, `--from ${open} --with-users`);
     expect(toOpen).toContain("warning: authentication will be turned off");
     for (const name of [...names, "operator and root"]) expect(toOpen).toContain(name);
     expect(toOpen).not.toContain("locked out");
-    const withPassword = await beforeQuestion(project, `--from ${old} --user root:new`);
+    await project.cli.define({ members: 1, auth: "keep" });
+    const withPassword = await beforeQuestion(project, `--from ${old} --with-users --user root:new`);
     expect(withPassword).toContain("the present password of root may stop working");
     expect(withPassword).toContain("users that will have the password in the backup: root\n");
-    const toOld = await beforeQuestion(project, `--from ${old}`);
+    const toOld = await beforeQuestion(project, `--from ${old} --with-users`);
     expect(toOld).toContain("users that will be deleted: operator\n");
     expect(toOld).toContain("users that will come back: 'früher'\n");
     expect(toOld).toContain("restart clients that log in with a password, or use locks or elections");
     expect(toOld).toContain("you will be locked out: operator does not have the role root");
     expect(toOld).toContain("use --user root, with the password from the time of the backup");
 
-    const { undo, output } = await project.restore(`--from ${old}`);
+    const { undo, output } = await project.restore(`--from ${old} --with-users`);
     expect(output).toContain("is not verified: operator");
     expect(await project.run(`restore --yes --from ${open}`, 4)).toContain(undo);
     await project.restore(undo);
     expect(await project.keys(), "lost write").toEqual(["/app/a", "/app/b"]);
 
-    await project.restore(`--from ${old}`);
+    await project.restore(`--from ${old} --with-users`);
     expect(await project.keys("--user root:old")).toEqual(["/app/a"]);
     for (const [, line = ""] of toOld.matchAll(/^ {4}cdktf-etcd (.*)/gm)) await project.run(line);
     await project.take();

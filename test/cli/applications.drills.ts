@@ -124,8 +124,14 @@ describe("with auth: true", () => {
     for (const file of files) expect(before).not.toContain(read(file));
   });
 
+  /** @returns the command that restores it with its users */
+  async function takeBackup(): Promise<string> {
+    const [, name] = /saved (\S+)/.exec((await run("backup take")).stdout)!;
+    return `restore --yes --with-users --from ${name}`;
+  }
+
   test("restore: ends with the commands that give the applications their access back", async () => {
-    await follow((await run("restore --yes")).stdout);
+    await follow((await run("restore --yes --with-users")).stdout);
     expect((await run(PATRONI)).stderr).toBe("");
     expect((await run("connect --client kube-apiserver --output k3s")).stderr).toBe("");
   });
@@ -172,9 +178,9 @@ describe("with auth: true", () => {
 
   test("restore: its advice replaces a user that lacks a password, and deletes that of a removed member", async () => {
     for (const name of ["etcd-9", "admin"]) await run(`grant ${name} --root`);
-    await run("backup take");
+    const restore = await takeBackup();
     await run("etcdctl user delete etcd-9");
-    const { stdout } = await run("restore --yes");
+    const { stdout } = await run(restore);
     expect(stdout).toContain("will be locked out: web\n");
     expect(stdout).toContain("users that will come back with the role root: etcd-9\n");
     await follow(stdout);
@@ -193,10 +199,10 @@ describe("with auth: true", () => {
       "auth enable",
     ])
       await run(`etcdctl ${words}`);
-    await run("backup take");
-    expect(await fails("restore --yes")).toMatch(/root has a password\n +set auth: keep/);
+    const restore = await takeBackup();
+    expect(await fails(restore)).toMatch(/root has a password\n +set auth: keep/);
     await project.define({ members: 1, auth: "keep" });
-    await run("restore --yes");
+    await run(restore);
     await project.define({ members: 1, auth: true });
     await follow(await fails("up"));
     await fails("etcdctl --user root:secret get a");

@@ -10,6 +10,13 @@ import { LONG_MS } from "./timeouts";
 /** On a busy machine, a slow member must not count as a member without a quorum. */
 export const LONG_TIMEOUT = "--call-timeout 60s";
 
+/** Returns the options of the `restore` command in the line of advice that has these words. */
+export function optionsAfter(words: string, output: string): string {
+  const [, options] =
+    new RegExp(`${words}.*cdktf-etcd restore ([^\`\n]*)`).exec(output) ?? expect.fail(output);
+  return options!;
+}
+
 /** A local cluster, and its commands as lines of words. */
 export class BackupProject {
   readonly temporaryFolder: string;
@@ -42,6 +49,13 @@ export class BackupProject {
     const output = await this.run(`restore --yes ${LONG_TIMEOUT} ${options}`.trim());
     const [, undo = ""] = /to undo this, run: cdktf-etcd restore (.*)/.exec(output) ?? [];
     return { output, undo, revision: Number(/revision is now (\d+)/.exec(output)?.[1]) };
+  }
+
+  /** Runs `restore` without a backup's name, and follows its advice if the last restore was too recent for that. */
+  async restoreLatest(): Promise<string> {
+    const { output } = await this.cli.run(["restore", "--dry-run", ...LONG_TIMEOUT.split(" ")]);
+    const options = output.includes("24 hours") ? optionsAfter("the latest backup", output) : "";
+    return (await this.restore(options)).output;
   }
 
   etcdctl(line: string): Promise<string> {

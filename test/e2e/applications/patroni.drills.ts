@@ -162,12 +162,12 @@ describe("Patroni with auth: true", { timeout: HANG_MS }, () => {
   });
 
   test("Patroni: keeps its leader and timeline if the restored backup names a former leader", async () => {
-    await page.run("backup", "take");
+    const [, backup = ""] = /saved (\S+)/.exec((await page.run("backup", "take")).output) ?? [];
     await patroni.switchOver();
     await patroni.expectNoFailover();
     await expectUndisturbed(async () => {
       await patroni.pauseAndStopPatroni();
-      await page.run("restore", "--yes");
+      await page.run("restore", "--yes", "--from", backup);
       await page.run("etcdctl", "del", LEADER_KEY, "--command-timeout=30s");
       await patroni.startPatroni(printed.section);
     });

@@ -75,7 +75,7 @@ test(
 );
 
 test(
-  "Ctrl-C: the last line says how to continue roll, restore and rotate-ca",
+  "Ctrl-C: the last lines say how to continue roll, restore and rotate-ca",
   { timeout: SLOW_MS },
   async () => {
     const project = await CliProject.create({ members: 1 });
@@ -83,7 +83,7 @@ test(
     const interruptAt = async (text: string, ...args: string[]) => {
       const { code, stderr, output } = await project.startProgram([...program, text, ...args]).result;
       expect(code, output).toBe(130);
-      return stderr.trimEnd().split("\n").at(-1);
+      return stderr.trimEnd().split("\n").slice(-2).join("\n");
     };
     await project.succeeds("up");
 
@@ -91,10 +91,10 @@ test(
     await project.succeeds("roll", "etcd-0");
 
     await project.succeeds("backup", "take");
-    expect(await interruptAt("spawn", "restore", "--yes", "--start-over")).toBe(
-      "to continue, run the same command again without --start-over",
-    );
-    expect(await interruptAt("restored cluster", "restore", "--yes")).toBe(
+    const advice = await interruptAt("spawn", "restore", "--yes", "--start-over");
+    const [, name = ""] =
+      /to continue it, run: cdktf-etcd restore --from (\S+)\n/.exec(advice) ?? expect.fail(advice);
+    expect(await interruptAt("restored cluster", "restore", "--yes", "--from", name)).toContain(
       "the data is restored, so do not restore again; run `cdktf-etcd backup take`, then `cdktf-etcd verify`",
     );
     await project.succeeds("backup", "take");

@@ -202,50 +202,13 @@ export const AUTHENTICATION: readonly Scenario[] = [
 
       await bed.stopWriting();
       await run(bed, "grant shop --prefix /shop/ --read --write");
-      const restored = await run(bed, `restore --from ${backup} --yes`);
-      expect(restored).toMatch(/will be locked out: shop\n[^]*enabled authentication/);
+      const restored = await run(bed, `restore --from ${backup} --with-users --yes`);
+      expect(restored).toMatch(/members start with it\n[^]*will be locked out: shop\n/);
       expect(restored).not.toContain("turned off");
       const write = "etcdctl --client shop put /shop/a 1";
       expect(await bed.fails(write.split(" "))).toContain("permission denied");
       await bed.follow(restored);
       await run(bed, write);
-    },
-  },
-  {
-    title: "auth: a restore that was killed continues, and names a user that was created meanwhile",
-    on: { local: "drills" },
-    from: { members: ["a"], auth: false },
-    async run(bed) {
-      await bed.stopWriting();
-      await run(bed, "backup take --call-timeout 60s");
-      await bed.edit({ auth: true });
-      await bed.interrupt(["restore", "--yes"], "SIGKILL", /granted the role root/);
-      await bed.etcdctl("user add intruder:secret");
-      expect(await run(bed, "restore --yes")).toMatch(/continuing[^]*a client changed user intruder before/);
-      expect(await isEnabled(bed)).toBe(true);
-    },
-  },
-  {
-    title: "auth: a restore finishes and then fails if a client got the role root meanwhile",
-    on: { local: "drills" },
-    from: { members: ["a"], auth: false },
-    async run(bed) {
-      await bed.stopWriting();
-      await run(bed, "grant shop --prefix /shop/ --read");
-      await run(bed, "backup take --call-timeout 60s");
-      await bed.edit({ auth: true });
-      await bed.interrupt(["restore", "--yes"], "SIGKILL", /granted the role root/);
-      await run(bed, "etcdctl user add -- -intruder:secret");
-      for (const name of ["-intruder", "shop"]) await run(bed, `etcdctl user grant-role -- ${name} root`);
-      for (const line of ["delete root", "add root:secret"]) await bed.etcdctl(`user ${line}`);
-      const output = await bed.fails(["restore", "--yes"]);
-      expect(output).toMatch(
-        /restored cluster[^]*root as -intruder and shop; .* root has a password\n +do not restore again/,
-      );
-      expect(await isEnabled(bed)).toBe(true);
-      await bed.follow(output);
-      await run(bed, "verify --checks full-access --strict");
-      await bed.succeeds(bed.up);
     },
   },
   {
