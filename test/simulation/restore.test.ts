@@ -2,6 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { backupName } from "../../lib/backups/backup";
+import { isPending } from "../../lib/backups/restore-record";
 import type { RestoreRequest } from "../../lib/backups/restore-source";
 import { CdktfEtcdError, UsageError } from "../../lib/common/errors";
 import { resetClock, useSimulatedClock } from "./model/clock";
@@ -92,7 +93,7 @@ async function play(
     interruption?: Interruption,
   ): Promise<Error | undefined> => {
     const last = project.restore;
-    const resumes = last !== undefined && last.phase !== "done" && backupName(last.backup) === request.name;
+    const resumes = isPending(last) && backupName(last.backup) === request.name;
     const isRepeat = finished === request.name && !resumes && !request.startOver;
     let printed: readonly string[] = [];
     const command = (run: Run): Promise<unknown> => {

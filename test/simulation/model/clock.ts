@@ -8,9 +8,13 @@ let time = 0;
 /** Replaces the clocks and `setTimeout` of `node:timers/promises`. It is faster than vitest's fake timers. */
 export function useSimulatedClock(): void {
   const { setTimeout } = timers;
+  const RealDate = Date;
   const now = Date.now.bind(Date);
   beforeAll(() => {
     Date.now = performance.now = () => time;
+    globalThis.Date = new Proxy(RealDate, {
+      construct: (target, args) => Reflect.construct(target, args.length === 0 ? [time] : args) as Date,
+    });
     timers.setTimeout = ((ms = 0) => {
       advance(ms);
       return Promise.resolve();
@@ -19,6 +23,7 @@ export function useSimulatedClock(): void {
   });
   // Quick tests share their process.
   afterAll(() => {
+    globalThis.Date = RealDate;
     Date.now = now;
     Reflect.deleteProperty(performance, "now");
     timers.setTimeout = setTimeout;

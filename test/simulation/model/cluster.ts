@@ -1,7 +1,9 @@
 /** A model of etcd: members, votes, elections, versions and data. It checks the invariants whenever time passes. */
+import type { Authentication } from "../../../lib/backups/auth-buckets";
 import type { ListedMember, MemberStatus } from "../../../lib/client/member-status";
 import { newestPinned } from "../../../lib/cluster/etcd-release";
 import { advance } from "./clock";
+import { NO_USERS } from "./users";
 
 /** Long enough for several polls without a leader. */
 const ELECTION_MS = 450;
@@ -41,6 +43,8 @@ export interface Data {
   readonly cluster: Cluster;
   readonly id: string;
   revision: number;
+  /** @default - no users */
+  users?: Authentication;
   /** The cluster version that it has stored. Older binaries cannot open it. */
   version: number;
   /** etcd does not start with it. */
@@ -96,6 +100,8 @@ export class Cluster {
   downgradeTo: number | undefined;
   /** IDs of the members that the alarm CORRUPT names. */
   alarms: string[] = [];
+  /** The users after the last acknowledged change. */
+  users = NO_USERS;
   private joins = 0;
 
   /** @param revision that of the last acknowledged write */
@@ -140,6 +146,8 @@ export class Network {
   isLarge = false;
   /** Whether there is a compaction between any two hashes. */
   isCompacting = false;
+  /** Whether clients write no keys. A change of the users does not raise the revision. */
+  isIdle = false;
   /** The machine of each hash that a comparison has requested. */
   hashed: string[] = [];
   /** The members that were started as proven sound. */
@@ -235,13 +243,13 @@ export class Network {
     if (!this.hasConnectedMajority(cluster)) return;
     if (cluster !== this.current) this.onNewCluster(cluster);
     this.current = cluster;
-    cluster.revision += 1;
+    if (!this.isIdle) cluster.revision += 1;
     if (connected.length === cluster.entries.length) this.decideVersion(cluster);
     for (const entry of connected) {
       const { data } = this.processOf(entry)!;
       // A new member gets a copy of the leader's database.
       if (!entry.hasJoined && cluster.leader?.data.isCorrupt === true) data.isCorrupt = true;
-      Object.assign(data, { revision: cluster.revision, version: cluster.version });
+      Object.assign(data, { revision: cluster.revision, version: cluster.version, users: cluster.users });
       Object.assign(entry, { hasName: true, hasJoined: true });
       this.host(entry.host).wasReady = true;
     }

@@ -1,7 +1,9 @@
 /** What can happen to the machines, between runs or during one. */
 import fc from "fast-check";
+import type { Authentication } from "../../../lib/backups/auth-buckets";
 import { Cluster, type Host, type Network } from "./cluster";
 import { answerOf } from "./requests";
+import { enableAuth, toggleUser } from "./users";
 
 type Faults = Record<string, (host: Host, network: Network) => unknown>;
 
@@ -52,6 +54,20 @@ const BLOCKERS = {
   "forbid the binary": (host) => (host.blocker = "its binary cannot run"),
 } satisfies Faults;
 
+/** An administrator changes the users, which only a cluster with a quorum acknowledges. */
+const USER_CHANGES = {
+  "change a user": (_, network) => changeUsers(network, toggleUser),
+  "enable authentication": (_, network) => changeUsers(network, enableAuth),
+} satisfies Faults;
+
+function changeUsers(network: Network, change: (users: Authentication) => Authentication): void {
+  network.pass(0);
+  const { current } = network;
+  if (current === undefined || !network.isServing(current) || !network.hasConnectedMajority(current)) return;
+  current.users = change(current.users);
+  network.pass(0);
+}
+
 /** @returns false if the machine has never been in a cluster, and so has no old disk */
 function returnDisk(host: Host, cluster: Cluster, id: string): boolean {
   if (host.wasReady !== true) return false;
@@ -65,7 +81,8 @@ function returnOldCluster(host: Host): boolean {
   return returnDisk(host, cluster, cluster.entries[0]!.id);
 }
 
-export type FaultKind = keyof typeof FAULTS | keyof typeof OLD_LOGS | keyof typeof BLOCKERS;
+export type FaultKind =
+  keyof typeof FAULTS | keyof typeof OLD_LOGS | keyof typeof BLOCKERS | keyof typeof USER_CHANGES;
 
 export interface Fault {
   readonly fault: FaultKind;
@@ -86,7 +103,7 @@ export function inject({ fault, machine }: Fault, network: Network): string {
   const hosts = [...network.hosts.values()].filter(({ process, disk }) => (process ?? disk) !== undefined);
   const host = hosts[machine % hosts.length];
   if (host === undefined) return `${fault}: no member`;
-  const faults: Faults = { ...FAULTS, ...OLD_LOGS, ...BLOCKERS };
+  const faults: Faults = { ...FAULTS, ...OLD_LOGS, ...BLOCKERS, ...USER_CHANGES };
   faults[fault]!(host, network);
-  return fault === "down" ? fault : `${host.name}: ${fault}`;
+  return fault === "down" || fault in USER_CHANGES ? fault : `${host.name}: ${fault}`;
 }

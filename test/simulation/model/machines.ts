@@ -1,4 +1,5 @@
 /** `Machines` in memory. They keep the same records as those of the local target. */
+import type { Authentication } from "../../../lib/backups/auth-buckets";
 import type { Backup, Restore } from "../../../lib/backups/backup";
 import { membershipOf, type ActualMember, type ClusterState } from "../../../lib/changes/cluster-state";
 import type { Step } from "../../../lib/changes/compare";
@@ -35,6 +36,8 @@ export interface Definition {
 export class Project {
   readonly network = new Network();
   readonly backups: Backup[] = [];
+  /** By the name of the backup. */
+  readonly usersInBackups = new Map<string, Authentication>();
   savedMembers: readonly ListedMember[] = [];
   restore: Restore | undefined;
 

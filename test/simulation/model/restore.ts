@@ -1,6 +1,6 @@
 /** Runs the real sequence of `restore` against the model. */
-import { planAccess } from "../../../lib/backups/access";
-import { authenticationOf } from "../../../lib/backups/auth-buckets";
+import { planAccess, type PresentAccess } from "../../../lib/backups/access";
+import type { Authentication } from "../../../lib/backups/auth-buckets";
 import {
   backupName,
   type Backup,
@@ -10,6 +10,7 @@ import {
   type RestoreMachines,
 } from "../../../lib/backups/backup";
 import { dryRunRestore, restore, type RestoreIo } from "../../../lib/backups/restore";
+import { isPending } from "../../../lib/backups/restore-record";
 import type { RestoreRequest } from "../../../lib/backups/restore-source";
 import type { RestoreContext } from "../../../lib/backups/review";
 import { DamagedSnapshotError, type Snapshot } from "../../../lib/backups/snapshot-file";
@@ -20,14 +21,22 @@ import { ModelMachines, type Project } from "./machines";
 import { notModelled, poll, responder, TIMEOUT_MS } from "./requests";
 import type { Run } from "./run";
 import { addBackup, storeOf } from "./up";
+import { NO_USERS } from "./users";
 
-const snapshotOf = (file: string, revision: number): Snapshot => ({
+interface ModelSnapshot extends Snapshot {
+  readonly users: Authentication;
+}
+
+const usersOf = (snapshot: Snapshot): Authentication => (snapshot as ModelSnapshot).users;
+
+const snapshotOf = (file: string, revision: number, users = NO_USERS): ModelSnapshot => ({
   label: file,
   file,
   revision,
   keys: 1,
   sizeBytes: 1,
   version: undefined,
+  users,
 });
 
 /** A write of the record that fails. Over SSH, enough machines may have got it, so that the next run reads it. */
@@ -53,6 +62,12 @@ export class Restores {
   brokenWrite: BrokenWrite | undefined;
   /** Whether the store has no room for an undo. */
   isStoreFull = false;
+  /** The key `auth` of the definition. */
+  auth: RestoreContext["cluster"]["auth"] = "default";
+  /** Is called when a restore makes its plan. */
+  onReview: ((hasQuorum: boolean) => void) | undefined;
+  /** Is called when a restore creates the data of a cluster. */
+  onPrepare: ((cluster: Cluster) => void) | undefined;
 
   constructor(readonly project: Project) {
     const { network } = project;
@@ -68,6 +83,8 @@ export class Restores {
   }
 }
 
+export const UNSAVED_USERS = "cannot read the users that the interrupted restore would have kept";
+
 const readableDisks = ({ hosts }: Network): Host[] =>
   [...hosts.values()].filter(({ disk }) => disk !== undefined && disk.isDamaged !== true);
 
@@ -77,6 +94,8 @@ class ModelRestoreMachines implements RestoreMachines {
   copy: Data | undefined;
   /** Whether this run has stored a snapshot of a member with a quorum. */
   hasLiveUndo = false;
+  /** The users at the time of the plan, or those that an interrupted restore has saved. */
+  plannedUsers: Authentication | undefined;
   /** Whether clients wait for the start, and nothing justifies a delay. */
   mustHurry = false;
   private writes = 0;
@@ -101,14 +120,17 @@ class ModelRestoreMachines implements RestoreMachines {
     });
   }
 
-  async prepare({ token, bumpRevision }: Restore, { file, revision }: Snapshot): Promise<void> {
+  async prepare({ token, bumpRevision }: Restore, snapshot: Snapshot): Promise<void> {
     const { project, restores, run } = this;
     const { members, settings } = project.definition;
     await run.read("delete the prepared data", () => restores.prepared.clear());
-    const cluster = project.clusterOf(members, token, revision + bumpRevision);
-    restores.sources.set(cluster, file);
+    const cluster = project.clusterOf(members, token, snapshot.revision + bumpRevision);
+    cluster.users = usersOf(snapshot);
+    restores.sources.set(cluster, snapshot.file);
+    restores.onPrepare?.(cluster);
     for (const { id, host } of cluster.entries) {
-      const data = { cluster, id, revision: cluster.revision, version: minorOf(settings["etcd.release"]!) };
+      const { revision, users } = cluster;
+      const data = { cluster, id, revision, users, version: minorOf(settings["etcd.release"]!) };
       await run.read(`prepare ${host}`, () => restores.prepared.set(`${token}/${host}`, data));
     }
   }
@@ -121,11 +143,13 @@ class ModelRestoreMachines implements RestoreMachines {
           throw new Violation(`${host.name} is stopped before all members have the new data`);
         host.process = undefined;
       });
-    this.mustHurry = this.hasLiveUndo && network.current!.revision < revision;
+    const { current } = network;
+    this.mustHurry = this.plannedUsers === current!.users && this.hasLiveUndo && current!.revision < revision;
     // The damage may be in pages that the machine does not read for the revision.
     return [...network.hosts.values()].map(({ name, disk }, index) => ({
       state: disk === undefined ? "no-data" : "clean",
       database: disk && { member: name, revision: disk.isDamaged && index % 2 ? undefined : disk.revision },
+      authRevision: disk?.users?.isEnabled === true ? disk.users.revision : undefined,
     }));
   }
 
@@ -194,20 +218,29 @@ class ModelRestoreMachines implements RestoreMachines {
 function ioOf(restores: Restores, run: Run, machines: ModelRestoreMachines): RestoreIo {
   const { project } = restores;
   const { network } = project;
-  const store = (kind: BackupKind, revision: number): Backup => {
+  const store = (kind: BackupKind, revision: number, users?: Authentication): Backup => {
     if (restores.isStoreFull && kind === "before-restore") throw new ExternalError("the undo is too large");
-    return addBackup(project, kind, revision);
+    return addBackup(project, kind, revision, users);
   };
-  const presentRevision = (): number =>
-    Math.max(
-      0,
-      ...network.running.map(({ name, process }) => (responder(network, name) ? process!.data.revision : 0)),
-    );
+  /** The data of the most recent member that responds. */
+  const presentData = (): Data | undefined =>
+    network.running
+      .flatMap(({ name, process }) => (responder(network, name) ? process!.data : []))
+      .sort((a, b) => b.revision - a.revision || (b.users?.revision ?? 0) - (a.users?.revision ?? 0))[0];
+  const hasQuorum = (): boolean => presentData() !== undefined && network.isServing(network.current!);
+  /** Mirrors `readPresentState`. In the model, a quorum always shows its users. */
+  const presentAccess = (last: Restore | undefined, { withUsers }: RestoreContext): PresentAccess => {
+    if (hasQuorum() || withUsers === true || !isPending(last) || last.keepsUsers !== true)
+      return { authentication: presentData()?.users, isCurrent: hasQuorum() };
+    const { usersIn } = last;
+    if (usersIn === undefined) throw new ExternalError(UNSAVED_USERS);
+    return { authentication: project.usersInBackups.get(usersIn), isCurrent: true, usersIn };
+  };
   const readDatabase = (_: string, label: string): Promise<Snapshot> =>
     run.read(`read ${label}`, () => {
-      const { revision, isDamaged } = machines.copy!;
+      const { revision, users, isDamaged } = machines.copy!;
       if (isDamaged === true) throw new DamagedSnapshotError(label, "cannot open it");
-      return snapshotOf(label, revision);
+      return snapshotOf(label, revision, users);
     });
   const serves = (name: string, revision: number): boolean => {
     const { cluster, entry } = responder(network, name) ?? {};
@@ -222,38 +255,50 @@ function ioOf(restores: Restores, run: Run, machines: ModelRestoreMachines): Res
     requireTemporarySpace: () => undefined,
     rmSync: () => undefined,
     fetchSnapshot: (backup) =>
-      run.read("fetch the backup", () => snapshotOf(backupName(backup), backup.revision)),
+      run.read("fetch the backup", () => {
+        const name = backupName(backup);
+        return snapshotOf(name, backup.revision, project.usersInBackups.get(name));
+      }),
     review: (source, last, context) =>
-      run.read("review", () => ({
-        ...source,
-        presentRevision: presentRevision(),
-        access: planAccess(
-          authenticationOf({}),
-          { authentication: undefined, isCurrent: false },
-          last,
-          context,
-        ),
-      })),
-    replaceUsers: notModelled,
-    drill: notModelled,
-    readAuthRevision: notModelled,
+      run.read("review", () => {
+        restores.onReview?.(hasQuorum());
+        const present = presentAccess(last, context);
+        machines.plannedUsers = present.authentication;
+        const access = planAccess(usersOf(source.snapshot), present, last, context);
+        return { ...source, presentRevision: presentData()?.revision ?? 0, access };
+      }),
+    replaceUsers: (snapshot, users) => run.read("replace the users", () => ({ ...snapshot, users })),
+    drill: ({ keys }) =>
+      run.read("test the copy", () => ({ keys }) as Awaited<ReturnType<RestoreIo["drill"]>>),
+    readAuthRevision: async () => {
+      if (!(await poll(() => run.read("check the users", hasQuorum))))
+        throw new ExternalError("cannot check the users: no leader");
+      return network.current!.users.revision;
+    },
     sourceMembers: () =>
       run.read("ask the members", () => {
-        const revision = presentRevision();
+        const revision = presentData()?.revision ?? 0;
         if (revision === 0) throw new ExternalError("no member responds");
-        const hasQuorum = network.isServing(network.current!);
         return [
-          { client: undefined as never, name: "any", release: "3.6.0", revision, sizeBytes: 1, hasQuorum },
+          {
+            client: undefined as never,
+            name: "any",
+            release: "3.6.0",
+            revision,
+            sizeBytes: 1,
+            hasQuorum: hasQuorum(),
+          },
         ];
       }),
     takeBackup: ({ revision, hasQuorum }, kind) =>
       run.read("take a backup", () => {
         machines.hasLiveUndo = hasQuorum;
-        return store(kind, revision);
+        return store(kind, revision, presentData()?.users);
       }),
     checkSnapshot: readDatabase,
     unpack: notModelled,
-    storeSnapshot: ({ revision, label }, { kind }) => run.read(`store ${label}`, () => store(kind, revision)),
+    storeSnapshot: (snapshot, { kind }) =>
+      run.read(`store ${snapshot.label}`, () => store(kind, snapshot.revision, usersOf(snapshot))),
     untilServing: async (revision) => {
       const allServe = (): boolean => project.definition.members.every((name) => serves(name, revision));
       if (!(await poll(() => run.read("read the revisions", allServe))))
@@ -263,6 +308,7 @@ function ioOf(restores: Restores, run: Run, machines: ModelRestoreMachines): Res
 }
 
 export interface ModelRequest extends RestoreRequest {
+  readonly withUsers?: boolean;
   readonly withoutUndo?: boolean;
   readonly dryRun?: boolean;
 }
@@ -274,12 +320,15 @@ export function runRestore(restores: Restores, run: Run, request: ModelRequest):
   const command = request.dryRun === true ? dryRunRestore : restore;
   return command(request, project.restore, {
     io: ioOf(restores, run, machines),
+    withUsers: request.withUsers,
     withoutUndo: request.withoutUndo,
     machines,
     store: storeOf(project),
     cluster: {
       target: "ssh",
       name: "demo",
+      auth: restores.auth,
+      tls: { pkiFolder: "pki" },
       members: project.definition.members.map((name) => ({ name, peerUrl: peerUrlOf(name) })),
     } as unknown as RestoreContext["cluster"],
     tools: { release } as RestoreContext["tools"],

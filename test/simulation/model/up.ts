@@ -1,5 +1,5 @@
 /** Runs the real sequence of `up` against the model. */
-import type { Backup, BackupKind, BackupStore } from "../../../lib/backups/backup";
+import { backupName, type Backup, type BackupKind, type BackupStore } from "../../../lib/backups/backup";
 import { backupTime } from "../../../lib/backups/take";
 import { describeStep, type Step } from "../../../lib/changes/compare";
 import { defineCluster } from "../../../lib/cluster/define";
@@ -10,6 +10,7 @@ import { NO_WORK, type Deployment } from "../../../lib/targets/target";
 import { ModelMachines, type Project } from "./machines";
 import { askMembers, notModelled, poll, TIMEOUT_MS } from "./requests";
 import type { Run } from "./run";
+import { NO_USERS } from "./users";
 
 /** The sequence takes only the target's traits from it. The members are those of the model. */
 const cluster = defineCluster({
@@ -26,15 +27,21 @@ export const storeOf = ({ backups }: Project): BackupStore => ({
   add: notModelled,
 });
 
-export function addBackup({ backups }: Project, kind: BackupKind, revision: number): Backup {
+export function addBackup(
+  { backups, usersInBackups, network }: Project,
+  kind: BackupKind,
+  revision: number,
+  users = network.current?.users ?? NO_USERS,
+): Backup {
   const facts = {
     kind,
-    time: backupTime(new Date(Date.now())),
+    time: backupTime(),
     member: "any",
     revision,
     keys: 1,
     release: "3.5.0",
   };
+  usersInBackups.set(backupName(facts), users);
   backups.push({ ...facts, id: String(backups.length), sizeBytes: 1 });
   return backups.at(-1)!;
 }
@@ -68,7 +75,10 @@ function deploymentOf(project: Project, run: Run): Deployment {
     }),
     unreachable: [],
     savedMembers: undefined,
-    cancelRestore: () => NO_WORK,
+    cancelRestore: (canceled) => ({
+      ...NO_WORK,
+      run: () => run.read("cancel the restore", () => void (project.restore = canceled)),
+    }),
     certificates: notModelled,
     restoreMachines: notModelled,
     teardown: notModelled,
