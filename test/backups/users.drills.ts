@@ -33,9 +33,10 @@ describe("restore: users", { timeout: LONG_MS }, () => {
     const project = await BackupProject.create({ members: 5, tls: false });
     await project.run("up");
     for (const line of ["user add root:old", "put /app/a 1", "auth enable"]) await project.etcdctl(line);
-    await project.run(`grant shop --prefix /app/ --read --write --user root:old`);
+    await project.cli.write("password", "secret");
+    await project.run("grant shop --prefix /app/ --read --write --password-file password --user root:old");
     await project.take(`--user root:old ${LONG_TIMEOUT}`);
-    await project.run(`grant shop --prefix /app/ --write --revoke --user root:old`);
+    await project.run("grant shop --prefix /app/ --write --revoke --user root:old");
     await project.cli.shell("echo new | $CLI etcdctl --user root:old user passwd root --interactive=false");
 
     const killed = await killRestore(project, "moved its data", "--user root:new");
