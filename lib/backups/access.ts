@@ -30,7 +30,7 @@ export interface AccessPlan extends Pick<
   readonly restored: Authentication;
   /** Whether that differs from what the backup has. */
   readonly changesBackup: boolean;
-  /** The revision of the present users, if a later change to them would make this plan wrong. */
+  /** The revision of the present users, or 0 without authentication; undefined if the plan does not depend on them. */
   readonly authRevision: number | undefined;
 }
 
@@ -68,7 +68,7 @@ export function planAccess(
     keepsAuth,
     restored,
     changesBackup: !isDeepStrictEqual(restored, inBackup),
-    authRevision: protectedUsers?.revision,
+    authRevision: protectedUsers?.revision ?? (isCurrent && !withUsers ? 0 : undefined),
   };
 }
 

@@ -31,8 +31,8 @@ export async function requireSameUsers(
   { authRevision, usersIn }: AccessPlan,
   context: Context,
 ): Promise<void> {
-  // If the users are from a backup, no quorum runs.
-  if (authRevision === undefined || usersIn !== undefined) return;
+  // Without authentication, no users have to stay. If they are from a backup, no quorum runs.
+  if (authRevision === undefined || authRevision === 0 || usersIn !== undefined) return;
   if ((await context.io.readAuthRevision(context)) === authRevision) return;
   throw new ExternalError("the users or roles have changed since the plan");
 }
@@ -49,9 +49,6 @@ export async function requireSameAccess(
   members: readonly StoppedMember[],
   context: Context,
 ): Promise<void> {
-  // Each member may have the data of a different restore.
-  if (record.replacesUnfinished === true) return;
-
   const revisionOf = ({ database }: StoppedMember): number => database?.revision ?? 0;
   const [newest] = members.toSorted(
     (a, b) => revisionOf(b) - revisionOf(a) || (b.authRevision ?? 0) - (a.authRevision ?? 0),

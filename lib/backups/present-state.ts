@@ -1,11 +1,11 @@
 /** Inspects the cluster before a restore overwrites it. */
 import { rmSync } from "node:fs";
 import { rootRoleRemedy } from "../changes/membership";
-import { isAboutUser, isAuthEnabled, settle, type ClusterClient } from "../client";
-import { getStatus } from "../client/member-status";
+import { isAboutUser, isAuthEnabled, settle } from "../client";
 import { quorum, type Cluster } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
+import { status, type ClusterConnection } from "../verification";
 import type { PresentAccess } from "./access";
 import { readAuthentication } from "./auth-buckets";
 import { presentAuthentication } from "./authentication";
@@ -95,10 +95,10 @@ async function observe(
 ): Promise<Observation> {
   let doubt: string | undefined;
   try {
-    return await context.withClient(async (client) => {
+    return await context.withClient(async (client, connection) => {
       const members = await settle(sourceMembers(client));
-      if (members.ok) return readUsers(members.value[0], client, context);
-      doubt = await signOfQuorum(client, context);
+      if (members.ok) return readUsers(members.value[0], connection, context);
+      doubt = await signOfQuorum(connection, context);
       // `withClient` explains the problem, for example by the failure of a tunnel.
       throw members.problem;
     });
@@ -122,7 +122,7 @@ async function observe(
 
 async function readUsers(
   member: SourceMember,
-  client: ClusterClient,
+  connection: ClusterConnection,
   context: Context,
 ): Promise<Observation> {
   const users = await settle(presentAuthentication(member, context));
@@ -131,7 +131,7 @@ async function readUsers(
 
   const state = { member, authentication, isCurrent: member.hasQuorum && authentication !== undefined };
   if (state.isCurrent || authentication?.isEnabled === false) return state;
-  if (!member.hasQuorum) return { ...state, doubt: await signOfQuorum(client, context) };
+  if (!member.hasQuorum) return { ...state, doubt: await signOfQuorum(connection, context) };
 
   // Without authentication, no users have to stay.
   const isEnabled = await settle(isAuthEnabled(member.client));
@@ -140,21 +140,18 @@ async function readUsers(
 }
 
 /** Returns why members that have failed a read may still have a quorum; undefined if they have none. */
-async function signOfQuorum({ all }: ClusterClient, context: Context): Promise<string | undefined> {
+async function signOfQuorum(connection: ClusterConnection, context: Context): Promise<string | undefined> {
   const { cluster, savedMembers = [], withUsers } = context;
   if (cluster.auth === false || withUsers === true) return undefined;
 
-  const answers = await Promise.all(all.map((member) => settle(getStatus(member))));
-  if (answers.some((answer) => answer.ok && answer.value.leaderId !== undefined)) {
+  // Unlike a plain request, this tells a dead machine from a member that accepts connections.
+  const { endpoints } = await status(connection);
+  if (endpoints.some((endpoint) => endpoint.status?.leaderId !== undefined)) {
     return "the members have a leader, but complete no read";
   }
 
   // A member that waits for a quorum does not respond either, but then most others are down.
-  const running = answers.flatMap((answer) =>
-    !answer.ok && RUNNING.test(answer.problem.kind) ? answer.problem : [],
-  );
-  const size = Math.max(all.length, savedMembers.length);
-  return running.length >= quorum(size)
-    ? `the members accept connections, but: ${running[0]!.message}`
-    : undefined;
+  const problems = endpoints.flatMap(({ problem }) => (problem && RUNNING.test(problem.kind) ? problem : []));
+  const size = Math.max(endpoints.length, savedMembers.length);
+  return problems.length >= quorum(size) ? problems[0]!.message : undefined;
 }

@@ -183,6 +183,7 @@ async function prepare(
   }
 
   const { withUsers, keepsUsers, replacesUsers, keepsAuth } = access;
+  const firstUndo = hasMixedData(last) ? (last?.firstUndo ?? last?.undo) : undefined;
   const record: Restore = {
     backup,
     token: `${cluster.name}-${randomBytes(6).toString("hex")}`,
@@ -193,7 +194,7 @@ async function prepare(
     time: backupTime(),
     lastFinished: lastFinished(last),
     replacesUnfinished: hasMixedData(last),
-    firstUndo: hasMixedData(last) ? (last?.firstUndo ?? last?.undo) : undefined,
+    firstUndo: firstUndo === backupName(backup) ? undefined : firstUndo,
     withoutUndo,
     withUsers,
     keepsUsers,

@@ -195,7 +195,7 @@ test(
       env: { TMPDIR: project.temporaryFolder },
     });
     const { output } = await project.restore(`--from ${good}`);
-    const [, firstUndo] = /unfinished restore as well.* (\S+)/.exec(output) ?? [];
+    const [, firstUndo] = /unfinished restore as well.* --from (\S+)/.exec(output) ?? [];
     expect(output).toContain("continuing the restore");
     expect(await project.keys(), "lost write").toEqual(["/app/a"]);
     expect(Object.keys(cli.pids())).toHaveLength(3);

@@ -22,9 +22,6 @@ interface Intent {
   readonly replacesUsers: boolean;
 }
 
-/** A violation that restore-users.test.ts reproduces with `test.fails`. Random sequences end at it. */
-export class KnownBug extends Violation {}
-
 const INCOMPLETE_UNDO = "lacks the last writes";
 
 export const backupIn = (line: string): string => / restore --from (\S+)/.exec(line)![1]!;
@@ -87,12 +84,6 @@ export class Operator {
       : line.includes("continue") && (pending && backupName(pending.backup)) !== name;
     const error = await this.restore(request, interruption, asksForUsers);
 
-    if (
-      error instanceof UsageError &&
-      line.includes("unfinished restore as well") &&
-      name === this.lastFinished
-    )
-      throw new KnownBug(`refused advice: ${line}`);
     const isIncompleteUndo = isUndo && error?.message.includes(INCOMPLETE_UNDO) === true;
     if (error instanceof UsageError && !isNeedless && !isIncompleteUndo)
       throw new Violation(`refused advice: ${line}`);
@@ -197,10 +188,7 @@ export class Operator {
     const { shown, wantsBackupUsers } = this.intents.get(cluster.token)!;
     const [before, after] = [old.users, cluster.users];
     const fail = (problem: string): never => {
-      const isUnchecked = project.restore?.replacesUnfinished === true && before !== shown;
-      const isEnabledLate = shown?.isEnabled === false && after.isEnabled;
-      const Failure = (!wantsBackupUsers && isEnabledLate) || isUnchecked ? KnownBug : Violation;
-      throw new Failure(`${problem}: before, ${formatUsers(before)}; after, ${formatUsers(after)}`);
+      throw new Violation(`${problem}: before, ${formatUsers(before)}; after, ${formatUsers(after)}`);
     };
 
     // A restore cannot know of a change after its plan if no disk has that change any more.

@@ -13,7 +13,7 @@ import { expectCovered, forAll } from "./model/property";
 import { UNSAVED_USERS, type Restores } from "./model/restore";
 import { addBackup } from "./model/up";
 import { CREATED_USERS, enableAuth, NO_USERS, toggleUser } from "./model/users";
-import { backupIn, KnownBug, Operator } from "./operator";
+import { backupIn, Operator } from "./operator";
 import { Simulation } from "./simulation";
 
 useSimulatedClock();
@@ -116,11 +116,7 @@ async function followAdvice(operator: Operator): Promise<void> {
 
 test("restore: keeps the users and authentication, is not repeated by mistake, and prints commands that work", async () => {
   const covered = new Set<string>();
-  await forAll(sequences, 200, (sequence, trace) =>
-    play(sequence, trace, covered).catch((error: unknown) => {
-      if (!(error instanceof KnownBug)) throw error;
-    }),
-  );
+  await forAll(sequences, 200, (sequence, trace) => play(sequence, trace, covered));
 
   expectCovered(covered, [
     "users kept",
@@ -186,30 +182,24 @@ test.for(["changed", "created"] as const)("restore: keeps a change of the %s use
   atEveryStep("change a user", [], { users: ["changed", "changed", present] }),
 );
 
-test.fails("restore: keeps a change of the users at any step if it replaces an unfinished restore", () =>
-  atEveryStep("change a user", [UNFINISHED]),
-);
+test("restore: keeps a change of the users at any step if it replaces an unfinished restore", () =>
+  atEveryStep("change a user", [UNFINISHED]));
 
-test.fails("restore: keeps the users if authentication is enabled at any step", () =>
+test("restore: keeps the users if authentication is enabled at any step", () =>
   atEveryStep("enable authentication", [{ command: "up", faults: [faultNamed("change a user")] }], {
     users: ["changed", "changed", "none"],
-  }),
-);
+  }));
 
 test("restore: keeps authentication on if only the stopped members show it", () =>
   playRounds([{ faults: [faultNamed("down")] }], { users: ["none", "none", "changed"] }));
 
-test.fails(
-  "restore: keeps authentication on if only the stopped members of an unfinished restore show it",
-  () =>
-    playRounds([{ faults: [faultNamed("down")], ...UNFINISHED }, { faults: [faultNamed("down")] }], {
-      users: ["none", "changed", "changed"],
-    }),
-);
+test("restore: keeps authentication on if only the stopped members of an unfinished restore show it", () =>
+  playRounds([{ faults: [faultNamed("down")], ...UNFINISHED }, { faults: [faultNamed("down")] }], {
+    users: ["none", "changed", "changed"],
+  }));
 
-test.fails("restore: prints only commands that work when it undoes an unfinished restore", () =>
-  playRounds([UNFINISHED, { command: "--from UNDO" }]),
-);
+test("restore: prints only commands that work when it undoes an unfinished restore", () =>
+  playRounds([UNFINISHED, { command: "--from UNDO" }]));
 
 test("restore: refuses to repeat a finished restore after up has canceled its repetition", async () => {
   const stopped = { flags: { ...NO_FLAGS, startOver: true }, brokenWrite: { after: 1, isStored: false } };
