@@ -145,7 +145,7 @@ async function signOfQuorum(connection: ClusterConnection, context: Context): Pr
   if (cluster.auth === false || withUsers === true) return undefined;
 
   // Unlike a plain request, this tells a dead machine from a member that accepts connections.
-  const { endpoints } = await status(connection);
+  const endpoints = await status(connection);
   if (endpoints.some((endpoint) => endpoint.status?.leaderId !== undefined)) {
     return "the members have a leader, but complete no read";
   }
