@@ -80,7 +80,7 @@ test(
     );
 
     await corrupt(0);
-    expect((await project.restore()).undo).toMatch(/before-restore_\S+_etcd-[12]\.db/);
+    expect(await project.restoreLatest()).toMatch(/to undo this.* before-restore_\S+_etcd-[12]\.db/);
 
     // The running members differ, so the stopped one could get a corrupt snapshot, and complete a wrong majority.
     await corrupt(0);
