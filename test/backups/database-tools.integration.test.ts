@@ -1,34 +1,26 @@
 import { chmodSync, closeSync, copyFileSync, openSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { parseRevision } from "../../lib/backups/backup";
 import { drill } from "../../lib/backups/drill";
 import { unpack } from "../../lib/backups/snapshot-file";
 import { ClusterClient } from "../../lib/client";
 import * as deadlines from "../../lib/client/deadline";
 import * as programs from "../../lib/common/run-program";
-import { renderTemplate } from "../../lib/rendering/template";
 import { BackupProject } from "../support/backup-project";
 import { fill } from "../support/fill";
 import { sh } from "../support/private-machine";
 import { temporaryFolder } from "../support/temporary-folder";
 import { LONG_MS } from "../support/timeouts";
+import { lastRevision } from "./support/last-revision";
 
 const { withTimeout } = deadlines;
 const { runProgram } = programs;
-
-async function lastRevision(file: string): Promise<number | undefined> {
-  const script = `set -euo pipefail\n${renderTemplate("scripts/last-revision.bash")}echo "$(last_revision "$0")"`;
-  const { stdout, failure } = await runProgram("bash", ["-c", script, file]);
-  expect(failure).toBeUndefined();
-  return parseRevision(stdout);
-}
 
 test(
   "last_revision: agrees with etcd, and prints nothing for a damaged file",
   { timeout: LONG_MS },
   async () => {
-    const project = await BackupProject.create({ members: 1 });
+    const project = await BackupProject.create({ members: 1, auth: false });
     const file = join(project.cli.folder, "copy.db");
     await project.run("up");
     const client = ClusterClient.open({ ...project.connection(), callTimeoutMs: 60_000 });
@@ -36,9 +28,14 @@ test(
     const member = client.all[0]!;
     const revision = async () =>
       Number((await member.call(({ maintenance }, call) => maintenance.status(call))).header.revision);
+    const authRevision = async () => {
+      const status = await member.call(({ auth }, call) => auth.authStatus(call));
+      return status.enabled ? Number(status.authRevision) : undefined;
+    };
     const expectSame = async (): Promise<void> => {
       await project.etcdctl(`snapshot save ${file}`);
       expect(await lastRevision(file)).toBe(await revision());
+      expect(await lastRevision(file, "auth")).toBe(await authRevision());
     };
 
     await project.etcdctl("put a 1");
@@ -52,17 +49,33 @@ test(
     });
     await expectSame();
 
+    await member.call(async ({ auth }, call) => {
+      for (const name of ["root", "operator"]) {
+        await auth.userAdd({ name, options: { no_password: true } }, call);
+        await auth.userGrantRole({ user: name, role: "root" }, call);
+      }
+    });
+    for (const change of ["enable", "disable", "enable"]) {
+      await member.call<unknown>(({ auth }, call) =>
+        change === "enable" ? auth.authEnable(call) : auth.authDisable(call),
+      );
+      await expectSame();
+    }
+
     await fill(member, 5000, 1000);
     await project.etcdctl("del a");
     await expectSame();
 
-    const last = await revision();
+    const [last, lastOfUsers] = [await revision(), await authRevision()];
+    expect(lastOfUsers).toBeGreaterThan(1);
     await project.run("down");
     copyFileSync(join(project.cli.memberFolder("etcd-0").dataDir, "member/snap/db"), file);
     expect(await lastRevision(file)).toBe(last);
+    expect(await lastRevision(file, "auth")).toBe(lastOfUsers);
     for (const bytes of [8192, 2 ** 24, 10, 0, 2 ** 24]) {
       truncateSync(file, bytes);
       expect(await lastRevision(file)).toBeUndefined();
+      expect(await lastRevision(file, "auth")).toBeUndefined();
     }
   },
 );
