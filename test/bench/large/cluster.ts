@@ -31,7 +31,7 @@ export class LargeCluster {
     readonly project: CliProject,
     readonly sizeMB: number,
     readonly clients: readonly Etcd3[],
-    private readonly tls: TlsFiles,
+    readonly tls: TlsFiles,
   ) {
     this.load = new WriteLoad({ endpoints: project.endpoints(), tls, ...LOAD });
     this.watches = clients.map((client) => new Watches(client, WATCHES_PER_MEMBER));

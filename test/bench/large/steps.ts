@@ -13,14 +13,22 @@ import { checkUndo, newestBackup } from "./undo";
 
 const ROUNDS = 5;
 const IDLE_MS = 3000;
-/** A restore raises the revision above this, and the load never does. */
-const RESTORED_REVISION = 1e9;
+const NEW_USER = "added-after-the-backup";
 
 /** `maintain` comes last, because it shrinks the database. */
-const STEPS = { cached, "paged-out": pagedOut, roll, "lost-member": lostMember, backup, restore, maintain };
+const STEPS = {
+  cached,
+  "paged-out": pagedOut,
+  roll,
+  "lost-member": lostMember,
+  backup,
+  restore,
+  "restore-users": restoreWithNewUser,
+  maintain,
+};
 
 /** Times of the bare tools that several steps need. Each is measured once. */
-const bare: { saveMs?: number; restart?: { stopMs: number; startMs: number } } = {};
+const bare: { saveMs?: number; restart?: { stopMs: number; startMs: number }; restartAll?: Measurement } = {};
 
 /**
  * Measures our commands on a large local cluster under load; see ../README.md.
@@ -127,20 +135,35 @@ async function backup(cluster: LargeCluster, report: Report): Promise<void> {
   await report.add(await report.measureCommand("backup take"), bare.saveMs);
 }
 
-async function restore(cluster: LargeCluster, report: Report): Promise<void> {
+/** The users differ from those in the backup, so the restore must write them into its copy. */
+async function restoreWithNewUser(cluster: LargeCluster, report: Report): Promise<void> {
+  const { auth } = cluster.clients[0]!;
+  await ensureBackup(cluster, report);
+  await auth.userAdd({ name: NEW_USER, options: { no_password: true } });
+
+  await restore(cluster, report, "restore, new user");
+  if (!(await auth.userList()).users.includes(NEW_USER)) report.fail("the restore has deleted the new user");
+}
+
+async function restore(cluster: LargeCluster, report: Report, label = "restore"): Promise<void> {
   const source = await ensureBackup(cluster, report);
   const saveMs = (bare.saveMs ??= await saveSnapshot(cluster));
-  const plain = await report.measure("stop and start", () => restartAll(cluster));
-  await report.add(plain);
+  if (bare.restartAll === undefined) {
+    bare.restartAll = await report.measure("stop and start", () => restartAll(cluster));
+    await report.add(bare.restartAll);
+  }
+  const plain = bare.restartAll;
 
-  const measured = await report.measureCommand(`restore --yes --from ${source}`, "restore");
-  const { code, output } = measured.command!;
-  const { acknowledged } = cluster.load;
-  if (code !== 0 && acknowledged.every(({ revision }) => revision < RESTORED_REVISION))
-    return report.add(measured);
+  // An earlier step may have restored the same backup.
+  const measured = await report.measureCommand(`restore --yes --start-over --from ${source}`, label);
+  const { output } = measured.command!;
+  const restored = Number(/its revision is now (\d+)/.exec(output)?.[1]);
+  if (Number.isNaN(restored)) return report.add(measured);
 
   const saved = parseBackupName(source)!.revision;
-  const replaced = acknowledged.filter(({ revision }) => revision > saved && revision < RESTORED_REVISION);
+  const replaced = cluster.load.acknowledged.filter(
+    (write) => write.revision > saved && write.revision < restored && !report.excused.has(write),
+  );
   for (const write of replaced) report.excused.add(write);
   const undo = await checkUndo(cluster, output, replaced).catch((error: unknown) => {
     printRow(measured);

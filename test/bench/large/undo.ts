@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { parseBackupName, type BackupFacts } from "../../../lib/backups/backup";
+import { pkiLayout } from "../../../lib/cluster/pki-layout";
 import { backupsDirOf } from "../../../lib/project/folders";
 import { freePorts } from "../../support/free-ports";
 import type { WriteCheck } from "../../support/load/write-check";
@@ -29,7 +30,7 @@ export async function checkUndo(
   output: string,
   writes: readonly AcknowledgedWrite[],
 ): Promise<WriteCheck & { readonly restoreMs?: number }> {
-  const { project, load } = cluster;
+  const { project, load, tls } = cluster;
   const name = [...output.matchAll(/to undo this.* --from (\S+)/g)].at(-1)?.[1];
   const newest = newestBackup(cluster, "before-restore");
   if (name === undefined || name !== newest) {
@@ -56,20 +57,24 @@ export async function checkUndo(
   );
   rmSync(file);
 
-  const [clientUrl = "", peerUrl = ""] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+  const [clientPort, peerPort] = await freePorts(2);
+  const clientUrl = `https://127.0.0.1:${clientPort}`;
+  // The undo has authentication, so the reader needs the operator's certificate.
+  const { certFile, keyFile } = pkiLayout({ name: project.name, target: "local" }).server("etcd-0");
   const flags = [
     `--data-dir=${dataDir}`,
     `--listen-client-urls=${clientUrl}`,
     `--advertise-client-urls=${clientUrl}`,
-    `--listen-peer-urls=${peerUrl}`,
+    `--listen-peer-urls=http://127.0.0.1:${peerPort}`,
+    `--cert-file=${certFile}`,
+    `--key-file=${keyFile}`,
+    `--trusted-ca-file=${tls.caFile}`,
+    "--client-cert-auth",
   ];
   const etcd = project.startProgram([project.etcd.etcd, ...flags], { timeoutMs: TIMEOUT_MS });
   try {
     const exited = etcd.result.then(({ stderr }) => ({ lost: writes, problems: [`etcd exited: ${stderr}`] }));
-    const check = await Promise.race([
-      load.check(writes, { endpoints: [clientUrl], tls: undefined }),
-      exited,
-    ]);
+    const check = await Promise.race([load.check(writes, { endpoints: [clientUrl], tls }), exited]);
     return { ...check, restoreMs: tookMs };
   } finally {
     etcd.child.kill("SIGKILL");
