@@ -164,11 +164,18 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     expect(await colour()).toBe("green");
   });
 
-  test("restore: uses new CAs only after pki init", async () => {
+  test("restore: uses new CAs only after pki init, and does not guess the users that it cannot read", async () => {
+    const [, name = ""] = /saved (\S+)/.exec(await lab.succeeds("backup", "take"))!;
+    const restore = [...RESTORE, "--from", name];
     await lab.shell("rm -r pki");
-    expect(await refuses(lab, RESTORE, ["etcd01"])).toContain("pki init");
+    expect(await refuses(lab, restore, ["etcd01"])).toContain("pki init");
     await lab.succeeds("pki", "init");
-    expect(await restoreAgain(lab)).toContain("all clients will need new certificates");
+    expect(await refuses(lab, restore, ["etcd01"])).toMatch(
+      /cannot read the present users[^]*add --with-users/,
+    );
+    expect(await lab.succeeds(...restore, "--with-users")).toContain(
+      "all clients will need new certificates",
+    );
     expect(await colour()).toBe("green");
   });
 
