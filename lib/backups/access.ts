@@ -10,7 +10,7 @@ import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { UsageError } from "../common/errors";
 import { withAuthEnabled, type Authentication } from "./auth-buckets";
 import { isSameBackup, parseBackupName, type BackupFacts, type Restore } from "./backup";
-import { hasMixedData, isPending, resumes } from "./restore-record";
+import { hasMixedData, hasReplacedUsers, isPending, resumes } from "./restore-record";
 
 /** What is known about authentication before a restore. */
 export interface PresentAccess {
@@ -20,6 +20,8 @@ export interface PresentAccess {
   readonly authentication: Authentication | undefined;
   /** Whether these users are up to date, because they are from a member with a quorum. */
   readonly isCurrent: boolean;
+  /** Whether the members have denied access, which shows that authentication is on. @default false */
+  readonly deniesAccess?: boolean | undefined;
 }
 
 export interface AccessPlan extends Pick<
@@ -39,23 +41,25 @@ export function impliesUsers(backup: BackupFacts, last: Restore | undefined, sta
   if (last === undefined) return false;
   if (last.withUsers === true && resumes(backup, last) && !startOver) return true;
 
-  const hasReplaced = (last.phase === "done" || hasMixedData(last)) && last.replacesUsers !== false;
   const undos = [last.undo, last.firstUndo].flatMap((name) => parseBackupName(name ?? "") ?? []);
   // Another file can have the same keys as the undo, but different users.
-  return hasReplaced && undos.some((undo) => isSameBackup(undo, backup) && undo.time === backup.time);
+  return (
+    hasReplacedUsers(last) && undos.some((undo) => isSameBackup(undo, backup) && undo.time === backup.time)
+  );
 }
 
 /** @throws {UsageError} if authentication must stay on, but cdktf-etcd cannot create users for this cluster */
 export function planAccess(
   inBackup: Authentication,
-  { authentication: present, isCurrent, usersIn }: PresentAccess,
+  before: PresentAccess,
   last: Restore | undefined,
   { cluster, withUsers = false }: { readonly cluster: Cluster; readonly withUsers?: boolean | undefined },
 ): AccessPlan {
+  const { authentication: present, isCurrent, usersIn } = before;
   const protectedUsers = isCurrent && present?.isEnabled === true && !withUsers ? present : undefined;
   const kept = protectedUsers && !isAsCreated(protectedUsers, cluster) ? protectedUsers : undefined;
 
-  const keepsAuth = needsAuth(cluster, present, last);
+  const keepsAuth = needsAuth(cluster, before, last);
   const restored = kept ?? (keepsAuth ? enabled(inBackup, cluster) : inBackup);
 
   const differs = !isCurrent || !isDeepStrictEqual(restored, present);
@@ -64,7 +68,7 @@ export function planAccess(
     withUsers,
     keepsUsers: kept !== undefined,
     usersIn,
-    replacesUsers: restored.isEnabled && (differs || wereReplaced),
+    replacesUsers: (restored.isEnabled && differs) || wereReplaced,
     keepsAuth,
     restored,
     changesBackup: !isDeepStrictEqual(restored, inBackup),
@@ -74,11 +78,11 @@ export function planAccess(
 
 function needsAuth(
   { auth }: Cluster,
-  present: Authentication | undefined,
+  { authentication, deniesAccess = false }: PresentAccess,
   last: Restore | undefined,
 ): boolean {
   if (typeof auth === "boolean") return auth;
-  return present?.isEnabled === true || (isPending(last) && last.keepsAuth === true);
+  return authentication?.isEnabled === true || deniesAccess || (isPending(last) && last.keepsAuth === true);
 }
 
 /** Whether a cluster has only the users that `up` gave it, and has never had others. */

@@ -78,7 +78,9 @@ export function describeChanges(
     [...restored.users].flatMap(([name, user]) =>
       part(present.users.get(name) ?? user) === part(user) ? [] : name,
     );
-  const returning = [...restored.users.keys()].filter((name) => !present.users.has(name));
+  const returning = [...restored.users.keys()].filter(
+    (name) => !present.users.has(name) && !managed.includes(name),
+  );
   const changes = {
     [`users that ${verb} be deleted`]: [...present.users.keys()].filter((name) => !users.includes(name)),
     [`users that ${verb} come back`]: returning.filter((name) => !isRootIn(restored, name)),

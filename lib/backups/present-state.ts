@@ -1,7 +1,7 @@
 /** Inspects the cluster before a restore overwrites it. */
 import { rmSync } from "node:fs";
 import { rootRoleRemedy } from "../changes/membership";
-import { isAboutUser, isAuthEnabled, settle } from "../client";
+import { EndpointProblem, isAboutUser, isAuthEnabled, isOutOfReach, isTimeout, settle } from "../client";
 import { quorum, type Cluster } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
@@ -10,7 +10,7 @@ import type { PresentAccess } from "./access";
 import { readAuthentication } from "./auth-buckets";
 import { presentAuthentication } from "./authentication";
 import type { BackupFacts, Restore } from "./backup";
-import { hasMixedData, isPending, restoreCommand } from "./restore-record";
+import { hasMixedData, hasReplacedUsers, isPending, restoreCommand, resumes } from "./restore-record";
 import { selectBackup } from "./select";
 import {
   AccessDeniedError,
@@ -29,6 +29,8 @@ interface Context extends BackupContext {
 export interface PresentState extends PresentAccess {
   /** The best member from which to back up the present data; undefined if none can be read. */
   readonly member: SourceMember | undefined;
+  /** Why this machine cannot reach the members, if the plan therefore assumes that they have no quorum. */
+  readonly whyUnreachable?: string | undefined;
 }
 
 interface Observation extends PresentState {
@@ -37,7 +39,7 @@ interface Observation extends PresentState {
 }
 
 /** Matches the kinds of problems that show a running member, but not whether it has a quorum. */
-const RUNNING = /^(timed-out|(server|client)-certificate-.*)$/;
+const RUNNING = /^(timed-out|no-quorum|(server|client)-certificate-.*)$/;
 const WITH_USERS = "to restore the users of the backup instead, add --with-users";
 
 /**
@@ -50,17 +52,43 @@ export async function readPresentState(
   last: Restore | undefined,
   context: Context,
 ): Promise<PresentState> {
-  const { doubt, ...present } = await observe(backup, last, context);
+  const { doubt, whyUnreachable, ...present } = await observe(backup, last, context);
   if (present.isCurrent || context.withUsers === true) return present;
-  if (isPending(last) && last.keepsUsers === true) {
+  if (isPending(last) && last.keepsUsers === true && !isNewerThan(last, backup)) {
     return { ...present, ...(await savedUsers(last, context)) };
   }
   // Members that an interrupted restore has started may hang, and their users are those of its backup.
-  if (doubt === undefined || hasMixedData(last)) return present;
+  if (hasMixedData(last) || (context.cluster.auth === false && !present.member?.hasQuorum)) return present;
+  if (doubt !== undefined) throw unknownUsersError(doubt);
+  return { ...present, whyUnreachable };
+}
 
-  throw new ExternalError(`cannot read the present users: ${doubt}`, {
+/** Whether the members took a backup after a restore had begun, so that it has later users than that restore saved. */
+const isNewerThan = (last: Restore, backup: BackupFacts): boolean =>
+  backup.kind === "regular" && !resumes(backup, last) && backup.time > (last.time ?? "");
+
+const unknownUsersError = (reason: string): ExternalError =>
+  new ExternalError(`cannot read the present users: ${reason}`, {
     remedy: `see ${quotedCommand("verify")}, and retry, with a longer --call-timeout if the members are slow\n${WITH_USERS}`,
   });
+
+/** The number of members that a quorum needs, even if the definition no longer has the lost ones. */
+const quorumOf = ({ cluster, savedMembers = [] }: Context): number =>
+  quorum(Math.max(cluster.members.length, savedMembers.length));
+
+/**
+ * Checks that members which this machine cannot reach are really down.
+ *
+ * @param runningMembers as their machines report it
+ * @throws {ExternalError} if they may have a quorum
+ */
+export function requireDown(
+  whyUnreachable: string | undefined,
+  runningMembers: number,
+  context: Context,
+): void {
+  if (whyUnreachable === undefined || runningMembers < quorumOf(context)) return;
+  throw unknownUsersError(`the members run, but this machine does not reach them: ${whyUnreachable}`);
 }
 
 /** Reads the users that an interrupted restore would have kept. It may have stopped the members that had them. */
@@ -107,16 +135,28 @@ async function observe(
 
     // The restore that is undone may have locked the user out. The stopped members still give their final state.
     const isUndo = kind === "before-restore" && context.withUsers === true;
-    if (error instanceof AccessDeniedError && !isUndo) {
+    const deniesAccess = error instanceof AccessDeniedError;
+    if (deniesAccess && !isUndo) {
       let remedy = rootRoleRemedy();
-      if (last?.undo !== undefined && last.replacesUsers !== false) {
+      if (last?.undo !== undefined && hasReplacedUsers(last)) {
         remedy += `\nto undo the last restore, which needs no user, run: ${restoreCommand(last.undo, { withUsers: true })}`;
       }
       throw new AccessDeniedError(error.message, { remedy });
     }
 
     context.onLine(`cannot read the present state: ${error.message}`);
-    return { member: undefined, authentication: undefined, isCurrent: false, doubt };
+    // Other problems come from the machine itself, such as a closed port, or a change of `tls`.
+    const isUnreachable =
+      !(error instanceof EndpointProblem) || isOutOfReach(error.kind) || isTimeout(error.kind);
+    const whyUnreachable = isUnreachable ? error.message : undefined;
+    return {
+      member: undefined,
+      authentication: undefined,
+      isCurrent: false,
+      deniesAccess,
+      doubt,
+      whyUnreachable,
+    };
   }
 }
 
@@ -141,8 +181,7 @@ async function readUsers(
 
 /** Returns why members that have failed a read may still have a quorum; undefined if they have none. */
 async function signOfQuorum(connection: ClusterConnection, context: Context): Promise<string | undefined> {
-  const { cluster, savedMembers = [], withUsers } = context;
-  if (cluster.auth === false || withUsers === true) return undefined;
+  if (context.withUsers === true) return undefined;
 
   // Unlike a plain request, this tells a dead machine from a member that accepts connections.
   const endpoints = await status(connection);
@@ -152,6 +191,5 @@ async function signOfQuorum(connection: ClusterConnection, context: Context): Pr
 
   // A member that waits for a quorum does not respond either, but then most others are down.
   const problems = endpoints.flatMap(({ problem }) => (problem && RUNNING.test(problem.kind) ? problem : []));
-  const size = Math.max(endpoints.length, savedMembers.length);
-  return problems.length >= quorum(size) ? problems[0]!.message : undefined;
+  return problems.length >= quorumOf(context) ? problems[0]!.message : undefined;
 }

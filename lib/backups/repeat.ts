@@ -45,14 +45,17 @@ export function findRepetition(
   if (!isPending(last) && !isSameBackup(last.backup, latest)) {
     choices.push(`to restore the same backup as the last time, run: ${choiceOf(last.backup)}`);
   }
+  const state = isPending(last) ? " and was interrupted" : "";
   return {
-    message: "the last restore was less than 24 hours ago, so this one needs --from or --at",
+    message: `the last restore was less than 24 hours ago${state}, so this one needs --from or --at`,
     choices,
   };
 }
 
 /** Returns a mistake if the user has probably chosen the wrong backup, e.g. one that is already restored. */
 export function findWrongBackup(facts: BackupFacts, last: Restore): Mistake | undefined {
+  if (resumes(facts, last)) return undefined;
+
   const choices = ["to restore this backup anyway, add --start-over"];
   // A backup that was taken automatically, so that `last` can be undone, may be missing the latest writes.
   const incomplete = incompleteUndos(last).find((undo) => isSameBackup(undo, facts));
@@ -77,7 +80,9 @@ export function mistakeError({ message, choices }: Mistake, last: Restore, conte
     );
   }
   if (last.phase === "done") {
-    lines.push(`if the last restore was interrupted, back up its data with ${quotedCommand("backup take")}`);
+    lines.push(
+      `the last restore has finished; to back up the present data, run ${quotedCommand("backup take")}`,
+    );
   }
   if (last.phase === "done" || hasMixedData(last)) {
     lines.push(...undoAdvice(last, context, "the last restore"));

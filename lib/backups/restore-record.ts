@@ -13,6 +13,10 @@ export const isPending = (
 export const hasMixedData = (record: Restore | undefined): boolean =>
   record?.phase === "switching" || (record?.phase === "stopping" && record.replacesUnfinished === true);
 
+/** Whether a restore may have replaced the users, so that its undo has to bring back the earlier ones. */
+export const hasReplacedUsers = (record: Restore): boolean =>
+  (record.phase === "done" || hasMixedData(record)) && record.replacesUsers !== false;
+
 /** Whether a restore of `backup` would continue the pending one, or begin it again. */
 export const resumes = (backup: BackupFacts, last: Restore | undefined): boolean =>
   isPending(last) && isSameBackup(last.backup, backup);

@@ -26,6 +26,7 @@ import { readAuthentication } from "./auth-buckets";
 import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
 import { drill } from "./drill";
 import { ACCESS_IO, requireSameAccess, requireSameUsers } from "./late-users";
+import { requireDown } from "./present-state";
 import { hasMixedData, lastFinished, restoreCommand, resumeCommand, resumes } from "./restore-record";
 import { openSource, SOURCE_IO, type RestoreRequest } from "./restore-source";
 import { review, type RestoreContext, type Review, type Source } from "./review";
@@ -166,7 +167,7 @@ const membersHash = ({ cluster }: Context): string =>
  * @returns the record that tracks the restore's progress, and the result of the backup
  */
 async function prepare(
-  { snapshot: original, facts, presentRevision, access }: Review,
+  { snapshot: original, facts, presentRevision, access, whyUnreachable }: Review,
   revision: number,
   previous: Restore | undefined,
   context: Context,
@@ -210,6 +211,7 @@ async function prepare(
   context.onStep?.("preparing the restored data");
   await machines.prepare(record, snapshot);
   io.rmSync(snapshot.file);
+  requireDown(whyUnreachable, machines.runningMembers ?? 0, context);
 
   if (withoutUndo !== true) io.requireTemporarySpace(machines.databaseBytes);
   const savesUndo = withoutUndo !== true && presentRevision > 0;

@@ -9,13 +9,13 @@ import { formatSize } from "../cluster/units";
 import { commandFor, quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
-import { planAccess, type AccessPlan } from "./access";
+import { planAccess, type AccessPlan, type PresentAccess } from "./access";
 import { alarmsIn } from "./alarms";
 import { readAuthentication, type Authentication } from "./auth-buckets";
 import { describeChanges, describeLockout, type Operator } from "./authentication";
 import type { Backup, BackupFacts, Restore, RestoreMachines } from "./backup";
 import { drill } from "./drill";
-import { readPresentState } from "./present-state";
+import { readPresentState, type PresentState } from "./present-state";
 import { formatCount, formatTime } from "./select";
 import { defragment, requireTemporarySpace, type Snapshot } from "./snapshot-file";
 import type { BackupContext, SourceMember } from "./take";
@@ -30,7 +30,9 @@ export interface RestoreContext extends BackupContext, TimeLimit {
   readonly savedMembers?: ClusterState["listed"] | undefined;
   /** Whether the users of the backup replace the present ones (`--with-users`). @default false */
   readonly withUsers?: boolean | undefined;
-  /** The options of this run that a suggested `restore` needs as well, such as `--user`. @default - none */
+  /** The options with which this run logs in, as words for any suggested `restore`. @default - none */
+  readonly loginOptions?: readonly string[];
+  /** The same, and the other options that a command needs to repeat this run, such as `--timeout`. @default - none */
   readonly otherOptions?: readonly string[];
   /** Whether to skip all backups of the data that a restore replaces (`--without-undo`). @default false */
   readonly withoutUndo?: boolean | undefined;
@@ -64,7 +66,7 @@ export interface Source {
   readonly facts: BackupFacts | Backup;
 }
 
-export interface Review extends Source {
+export interface Review extends Source, Pick<PresentState, "whyUnreachable"> {
   /** The cluster's revision before the restore, or 0 if it cannot be read. */
   readonly presentRevision: number;
   readonly access: AccessPlan;
@@ -87,7 +89,7 @@ export async function review(
   onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${formatCount(keys, "key")}`);
 
   context.onStep?.("reading the present state");
-  const { member, ...present } = await readPresentState(facts, last, context);
+  const { member, whyUnreachable, ...present } = await readPresentState(facts, last, context);
   const inBackup = await readAuthentication(snapshot.file);
   const access = planAccess(inBackup, present, last, context);
   requireTemporarySpace(undoBytes(member?.sizeBytes), snapshot);
@@ -113,18 +115,18 @@ export async function review(
     onLine(`warning: this backup was taken during the alarm ${type}, so ${risk}`);
   }
 
-  await reviewAccess(access, inBackup, present.authentication, context);
-  return { snapshot, facts, presentRevision: member?.revision ?? 0, access };
+  await reviewAccess(access, inBackup, present, context);
+  return { snapshot, facts, presentRevision: member?.revision ?? 0, access, whyUnreachable };
 }
 
 /** Prints what the restore does to the users. If they stay, it prints how those of the backup differ. */
 async function reviewAccess(
   access: AccessPlan,
   inBackup: Authentication,
-  present: Authentication | undefined,
-  { cluster, users, operator, onLine }: RestoreContext,
+  { authentication: present, isCurrent }: PresentAccess,
+  { cluster, savedMembers, users, operator, onLine }: RestoreContext,
 ): Promise<void> {
-  const { restored, keepsUsers, keepsAuth } = access;
+  const { restored, keepsUsers, keepsAuth, withUsers } = access;
   if (keepsUsers === true) {
     const managed = managedUsers(inBackup.isEnabled ? cluster : { ...cluster, auth: true });
     const changes = describeChanges(present, { ...inBackup, isEnabled: true }, managed, "would");
@@ -132,7 +134,14 @@ async function reviewAccess(
     changes.forEach((line) => onLine(`  ${line}`));
   } else {
     if (keepsAuth === true && !inBackup.isEnabled) {
-      onLine("this backup has no authentication, but the restored members start with it");
+      onLine(
+        `warning: this backup has no authentication, but the members start with it, so each application needs ${quotedCommand("grant")}`,
+      );
+    }
+    if (!isCurrent && withUsers !== true && inBackup.isEnabled && savedMembers?.length !== 0) {
+      onLine(
+        `warning: without a quorum, the users of the backup replace the present ones; if the members are only stopped, first run ${quotedCommand("up")}`,
+      );
     }
     describeChanges(present, restored, managedUsers(cluster)).forEach((line) => onLine(line));
   }

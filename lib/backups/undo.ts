@@ -302,9 +302,13 @@ function laterWritesAdvice(record: Restore, { machines }: UndoContext): string[]
   return [`the writes after ${record.undo} are in the old data directories: ${machines.oldDataOf(record)}`];
 }
 
-function howToRestore(name: string, { replacesUsers }: Restore, { cluster, tools }: UndoContext): string {
+function howToRestore(
+  name: string,
+  { replacesUsers }: Restore,
+  { cluster, tools, loginOptions }: UndoContext,
+): string {
   // With the option, the command also works after the next restore has overwritten this record.
-  const run = `run: ${restoreCommand(name, { withUsers: replacesUsers })}`;
+  const run = `run: ${restoreCommand(name, { withUsers: replacesUsers }, loginOptions)}`;
   const { release = tools.release } = parseBackupName(name) ?? {};
   if (!isNewerThanTools(release, tools)) return run;
 

@@ -162,12 +162,15 @@ function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
 }
 
 /** Returns the options of this run that a suggested `restore` needs as well, as words for a shell. */
-function optionsToRepeat({ machine, user, cert, key, callTimeout, timeout }: RestoreOptions): string[] {
+function optionsToRepeat(options: RestoreOptions): Pick<RestoreContext, "loginOptions" | "otherOptions"> {
+  const { machine, user, cert, key, callTimeout, timeout } = options;
+  const wordsOf = (values: Record<string, string | undefined>): string[] =>
+    Object.entries(values).flatMap(([name, value]) => (value ? [`--${name}`, quoteForShell(value)] : []));
+
   // The password follows the colon.
-  const values = { machine, user: user?.split(":")[0], cert, key, "call-timeout": callTimeout, timeout };
-  return Object.entries(values).flatMap(([name, value]) =>
-    value ? [`--${name}`, quoteForShell(value)] : [],
-  );
+  const loginOptions = wordsOf({ user: user?.split(":")[0], cert, key });
+  const others = wordsOf({ machine, "call-timeout": callTimeout, timeout });
+  return { loginOptions, otherOptions: [...loginOptions, ...others] };
 }
 
 function queryOf({ name, at }: BackupOptions): BackupQuery {
@@ -385,7 +388,7 @@ async function withRestore<T>(
         cluster,
         withUsers,
         withoutUndo,
-        otherOptions: optionsToRepeat(options),
+        ...optionsToRepeat(options),
         savedMembers: deployment.savedMembers,
         machines: deployment.restoreMachines(leader),
         timeoutMs: open.timeoutMs,

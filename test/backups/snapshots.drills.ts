@@ -78,7 +78,7 @@ test(
     await project.restore("--from file");
     expect(await project.keys(), "lost write").toEqual([`/app/${v35.release}`]);
     await use(v35);
-    expect(await project.run(`restore --yes --from ${v37.release}`, 4)).toContain(
+    expect(await project.run(`restore --yes --from ${v37.release} --start-over`, 4)).toContain(
       "is from etcd 3.7, which is newer",
     );
   },

@@ -91,8 +91,8 @@ test(
   async () => {
     const [v35, v36] = (await etcdBinaries()) as [TestEtcd, TestEtcd];
     const project = await BackupProject.create({ members: 1, tls: false });
-    const use = ({ etcd, release }: TestEtcd) =>
-      project.cli.define({ members: 1, tls: false, etcd: { release }, local: { etcdPath: etcd } });
+    const use = ({ etcd, release }: TestEtcd, more = {}) =>
+      project.cli.define({ members: 1, tls: false, etcd: { release }, local: { etcdPath: etcd }, ...more });
     await use(v35);
     await project.run("up");
     for (const line of ["user add root:forgotten", "auth enable --user root:forgotten"])
@@ -113,6 +113,10 @@ test(
     )!;
     expect(release).toBe(v36.release);
     await use(v36);
+    const pids = project.cli.pids();
+    expect(await project.run(`restore --yes ${undo}`, 2)).toContain("set auth: false");
+    expect(project.cli.pids()).toEqual(pids);
+    await use(v36, { auth: false });
     await project.restore(undo);
     expect(await project.keys(), "lost write").toEqual(["/app/a"]);
   },

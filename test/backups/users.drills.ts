@@ -43,7 +43,9 @@ describe("restore: users", { timeout: LONG_MS }, () => {
     expect(killed).toContain("users that would have the password in the backup: root\n");
     const resume = optionsAfter("continue with", killed);
     expect(resume).toMatch(/ --user root --call-timeout/);
-    await project.run(`restore --yes ${resume}`, 0, { ETCDCTL_PASSWORD: "new" });
+    const env = { ETCDCTL_PASSWORD: "new" };
+    const output = await project.run(`restore --yes ${resume}`, 0, env);
+    await project.run(`restore --dry-run ${optionsAfter("to undo this", output)} ${LONG_TIMEOUT}`, 0, env);
 
     expect(await project.etcdctl("role get shop --user root:new")).toMatch(/\/app\/.*\nKV Write:\n$/);
   });
@@ -106,6 +108,33 @@ describe("restore: users", { timeout: LONG_MS }, () => {
     expect(await usersOf(project)).toEqual(["new"]);
   });
 
+  test("a login that times out is not taken for a lost quorum", async () => {
+    const etcd = { settings: { bcryptCost: 15 } };
+    const project = await BackupProject.create({ members: 1, tls: false, etcd });
+    await project.run("up");
+    await project.take();
+    for (const line of ["user add root:secret", "auth enable"]) {
+      await project.etcdctl(`${line} --command-timeout 60s`);
+    }
+
+    const failure = await project.run("restore --yes --user root:secret --call-timeout 1s", 4);
+    expect(failure).toContain("cannot read the present users");
+  });
+
+  test("a later backup has newer users than a restore that nothing has canceled", async () => {
+    const { project } = await withChangedUsers();
+    await killRestore(project, STOPPED);
+    await project.run("up");
+    editRecord(project, { isCanceled: undefined });
+    await project.etcdctl("user delete new");
+    const later = await project.take();
+    await project.cli.signal("etcd-0", "SIGKILL");
+    rmSync(project.cli.memberFolder("etcd-0").dataDir, { recursive: true });
+
+    await project.restore(`--from ${later}`);
+    expect(await usersOf(project)).toEqual([]);
+  });
+
   test("a kill with --without-undo needs up, after which the users stay", async () => {
     const { project } = await withChangedUsers();
     const resume = optionsAfter("continue with", await killRestore(project, STOPPED, "--without-undo"));
@@ -124,7 +153,8 @@ describe("restore: users", { timeout: LONG_MS }, () => {
 
     await project.etcdctl("user delete new");
     await project.run("down");
-    await project.restore(`--from ${backup}`);
+    const { output } = await project.restore(`--from ${backup}`);
+    expect(output).toContain("warning: without a quorum, the users of the backup replace");
     expect(await usersOf(project)).toEqual(["old"]);
   });
 });
@@ -211,6 +241,16 @@ describe("restore: repeats", { timeout: LONG_MS }, () => {
 
     editRecord(project, { time: new Date(Date.now() - 24 * 3_600_000).toISOString() });
     await project.restore();
+  });
+
+  test("the printed command continues, even if the file has the same keys as an incomplete undo", async () => {
+    const project = await BackupProject.create({ members: 1 });
+    await project.run("up");
+    const file = project.pathOf(await project.take());
+    await killRestore(project, "moved its data", `--from ${file}`);
+    editRecord(project, { unsaved: [{ member: "etcd-0" }] });
+
+    expect((await project.restore(`--from ${file}`)).output).toContain("continuing the restore");
   });
 
   test("a canceled restore does not hide the finished one, whose backup up names with --start-over", async () => {

@@ -36,8 +36,9 @@ export function declare(program: CliCommand, run: Run): void {
       ["restore", "restore --at 14:05Z", "restore --from snapshot.db"],
       `
 Restores the latest backup by default, except within 24 hours of the last restore. With authentication,
-the users stay as they are. The present state is saved first, so that a second restore can undo this one.
-If it ends before it prints "restored cluster", continue with the command that it has printed.
+the users stay as they are, unless the cluster is new or has no quorum.
+The present state is saved first, so that a second restore can undo this one. If it ends before it
+prints "restored cluster", continue with the command that it has printed.
 Of several files, the last one with the highest revision is restored.
 `,
     );

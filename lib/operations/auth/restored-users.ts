@@ -70,7 +70,7 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
         onLine(`  ${userCommand("delete", name)}`);
       }
 
-      if (commands.length > 0) onLine("to give the applications their access back, run:");
+      if (commands.length > 0) onLine("if these applications should have access, run:");
       commands.forEach((line) => onLine(`  ${line}`));
       if (hasPasswords) onLine("the password in each file must match the configuration of its application");
     },

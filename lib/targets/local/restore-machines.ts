@@ -1,5 +1,6 @@
 import { existsSync, renameSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
+import { readAuthentication } from "../../backups/auth-buckets";
 import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "../../backups/backup";
 import { createDataDir, restoreFlags, type Snapshot } from "../../backups/snapshot-file";
 import type { FoundEtcd } from "../../binaries/etcd-source";
@@ -84,19 +85,17 @@ export class LocalRestoreMachines implements RestoreMachines {
     const { cluster, stateDir, io } = this;
     await stopMembers(cluster, (name, { message }) => io.onLine(`${name}: ${message}`));
 
-    const script = `${renderTemplate("scripts/last-revision.bash")}last_revision "$0" "$1"`;
+    const script = `${renderTemplate("scripts/last-revision.bash")}last_revision "$0"`;
     const stopped = this.names.map(async (member) => {
       const folder = memberFolder(stateDir, member);
       const file = databaseIn(folder.dataDir);
-      const [revision, authRevision] = await Promise.all(
-        ["keys", "auth"].map(async (subject) =>
-          parseRevision((await runProgram("bash", ["-c", script, file, subject])).stdout),
-        ),
-      );
+      const revision = parseRevision((await runProgram("bash", ["-c", script, file])).stdout);
+      // The database may be missing or damaged.
+      const users = await readAuthentication(file).catch(() => undefined);
       return {
         state: stopStateOf(walFilesOf(folder)),
         database: existsSync(file) ? { member, revision } : undefined,
-        authRevision,
+        authRevision: users?.isEnabled === true ? users.revision : undefined,
       };
     });
     return Promise.all(stopped);

@@ -187,7 +187,7 @@ write_files:
      mkdir /usr/local/sbin/.new || return
      cd /usr/local/sbin/.new || return
      /usr/local/sbin/etcd-bucket get programs/programs.sha256 /etc/etcd/programs.sha256 || return
-     echo '5ac80a6e90aee08f6ba221fee5ff000f80ddb6396b4450299dbab154e2c3818c  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return $FATAL
+     echo '7065129a774a885747bc4741d173878bb02ece1b67636e20d34fdec3be98ad82  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return $FATAL
      sed 's|.* \(.*\)|programs/\1 \1|' /etc/etcd/programs.sha256 | xargs /usr/local/sbin/etcd-bucket get || return
      sha256sum --check --quiet --strict /etc/etcd/programs.sha256 || return $FATAL
      install -m 0644 ./*.* /etc/systemd/system || return

@@ -203,7 +203,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
       await bed.stopWriting();
       await run(bed, "grant shop --prefix /shop/ --read --write");
       const restored = await run(bed, `restore --from ${backup} --with-users --yes`);
-      expect(restored).toMatch(/members start with it\n[^]*will be locked out: shop\n/);
+      expect(restored).toMatch(/members start with it[^]*will be locked out: shop\n/);
       expect(restored).not.toContain("turned off");
       const write = "etcdctl --client shop put /shop/a 1";
       expect(await bed.fails(write.split(" "))).toContain("permission denied");
