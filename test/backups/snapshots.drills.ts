@@ -65,7 +65,8 @@ test(
       await cli.write("file", content);
       expect(await project.run("restore --yes --from file", 4)).toContain(reason);
     }
-    expect(await project.run(`restore --yes --from ${v37.release}`, 4)).toContain(
+    // These files have the same revision and key count as the one that was restored last.
+    expect(await project.run(`restore --yes --from ${v37.release} --start-over`, 4)).toContain(
       "is from etcd 3.7, which is newer",
     );
     // The damaged file could be the latest one.

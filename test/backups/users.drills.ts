@@ -1,4 +1,4 @@
-/** Which users a restore ends with, that authentication stays on, and that nothing is restored twice by mistake. */
+/** The users and the authentication after a restore, and the refusal of repeated restores. */
 import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";

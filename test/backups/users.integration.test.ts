@@ -6,7 +6,7 @@ import { LONG_MS } from "../support/timeouts";
 import { killRestore, usersOf, withChangedUsers } from "./support/access-project";
 
 test(
-  "restore: brings back keys but not users, also after a kill, and only once",
+  "restore: brings back keys but not users, even after a kill, and only once",
   { timeout: LONG_MS },
   async () => {
     const { project, backup } = await withChangedUsers();
