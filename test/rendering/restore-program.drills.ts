@@ -33,6 +33,7 @@ interface Conditions {
   readonly freeMiB?: number;
   readonly databaseMiB?: number;
   readonly failures?: number;
+  readonly isRunning?: boolean;
   /** The database of a member that has prepared the restore. @default - a sparse file, and nothing is prepared */
   readonly database?: string;
 }
@@ -57,13 +58,19 @@ describe.skipIf(!isRoot)("etcd-restore", () => {
   });
 
   /** Starts the program on a new machine. */
-  async function startProgram({ freeMiB = 300, databaseMiB = 1, failures = 0, database }: Conditions) {
+  async function startProgram({
+    freeMiB = 300,
+    databaseMiB = 1,
+    failures = 0,
+    isRunning = true,
+    database,
+  }: Conditions) {
     const machine = await surroundings.memberMachine(member);
     onTestFinished(() => machine.remove());
     await symlink((await defaultEtcd()).etcdutl!, machine.path(MACHINE.etcdutl));
     await rename(machine.path(MACHINE.bucketProgram), machine.path(`${MACHINE.bucketProgram}.real`));
     await machine.install(MACHINE.bucketProgram, UNRELIABLE_BUCKET);
-    await machine.install("/usr/local/bin/systemctl", "#!/bin/sh");
+    await machine.install("/usr/local/bin/systemctl", `#!/bin/sh\n[ "$1" != is-active ] || ${isRunning}`);
 
     const file = `${MACHINE.dataDir}/member/snap/db`;
     const createData =
@@ -111,6 +118,10 @@ describe.skipIf(!isRoot)("etcd-restore", () => {
       return reply;
     }, WAIT);
   }
+
+  test.each([true, false])("ping: reports whether etcd runs (%s)", async (isRunning) => {
+    expect(await replyTo({ step: "ping" }, { isRunning })).toHaveProperty("isRunning", isRunning);
+  });
 
   test.each(["prepare", "upload"])("%s: succeeds after two failed transfers", async (step) => {
     expect(await replyTo({ step }, { failures: 2 })).not.toHaveProperty("error");

@@ -6,6 +6,7 @@ import { labProblem } from "../../support/lab/image/requirements";
 import {
   etcdctl,
   expectVoters,
+  fails,
   hourlyBackup,
   interrupt,
   readiness,
@@ -13,10 +14,11 @@ import {
   RESTORE,
   TIMEOUT,
   underLoad,
+  unitProperty,
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
-import { SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
+import { OPERATOR_ADDRESS, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { WriteLoad } from "../../support/load/write-load";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
@@ -73,6 +75,26 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     expect(await lab.succeeds("backup")).toMatch(/etcd0\d/);
     expect(await lab.succeeds("backup", "drill")).toContain("drill passed");
     expect(await lab.succeeds("verify", "--wait", TIMEOUT)).toMatch(/losing\s+the\s+machines/);
+  });
+
+  test("restore: stops no member if the members run, but neither a route nor a tunnel reaches them", async () => {
+    const configure = 'echo "$1" >/etc/ssh/sshd_config.d/forwarding.conf; systemctl restart ssh';
+    const pids = () => Promise.all(THREE.map((name) => unitProperty(lab, name, "MainPID")));
+    await lab.succeeds("backup", "take");
+    const before = await pids();
+    for (const name of THREE) {
+      await lab.on(name, configure, "AllowTcpForwarding no");
+      await lab.firewall(name, `ip saddr ${OPERATOR_ADDRESS} tcp dport 2379 drop`);
+    }
+
+    const output = await fails(lab, ...RESTORE);
+    expect(output).toMatch(/does not reach them: .*sshd does not allow tunnels[^]*no member was stopped/);
+    expect(await pids()).toEqual(before);
+
+    for (const name of THREE) {
+      await lab.on(name, configure, "");
+      await lab.firewall(name);
+    }
   });
 
   test("restore: undoes a deleted prefix, and can itself be undone", async () => {
