@@ -302,7 +302,8 @@ describe("disks", OPTIONS, () => {
     await etcdctl(lab, "put", "/config/colour", "white");
 
     const steps = section("docs/recovery.md", "Data of an unknown member");
-    const [source, file = "", restore = "", label, option = ""] = steps
+    // The fourth code span is `--with-users`, which this cluster does not need.
+    const [source, file = "", restore = "", , label, option = ""] = steps
       .slice(steps.indexOf("\n1. "))
       .split("`")
       .filter((_, index) => index % 2 === 1);
