@@ -330,7 +330,7 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
 
     // The verification shows its own progress.
     context.onStep?.();
-    io.onLine("verifying the cluster; if this fails or is interrupted, do not restore again");
+    io.onLine("verifying the cluster");
     const checks = { ...connectionTo(options), afterChange: true, waitMs: DEFAULT_WAIT_MS };
     const verification = await verifyCluster(checks, io);
 
