@@ -52,7 +52,7 @@ export async function holdRestore(
   action: () => Promise<unknown>,
 ): Promise<CliResult> {
   const running = startUntil(project, "SIGSTOP", moment, options);
-  onTestFinished(() => void endGroup(running.child, "SIGKILL"));
+  onTestFinished(() => endGroup(running.child, "SIGKILL"));
   await expect.poll(() => running.output(), WAIT).toContain("sending SIGSTOP");
   await action();
   endGroup(running.child, "SIGCONT");

@@ -23,7 +23,7 @@ const COMMANDS: Partial<Record<Operation, string>> = {
   restore: "backup take",
   down: "down",
 };
-/** By hand, because the definition has `auth: keep`. After the first time, some of these fail, because the users exist. */
+/** By hand, for `auth: keep`. After the first time, some of these fail, because the users exist. */
 const ENABLE_AUTHENTICATION = [
   "user add root --no-password",
   "user grant-role root root",
