@@ -37,7 +37,7 @@ const OTHER_COMMANDS = [
   ["backup list", ".db.gz"],
   ["backup get", ".db.gz"],
   ["backup drill", "drill passed"],
-  ["restore --yes", "cluster mine on this machine is healthy"],
+  ["restore --yes --at 2999-01-01T00:00Z", "cluster mine on this machine is healthy"],
   ["down", ".cdktf-etcd/mine/"],
 ] as const;
 
