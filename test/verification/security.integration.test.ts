@@ -28,7 +28,7 @@ async function followAdvice(project: CliProject, args: string[], options?: RunOp
   return result.output;
 }
 
-test("AuthStatus: only one place sends it, which etcd-3.4.drills.ts covers", () => {
+test("AuthStatus: only known places send it, because it crashes etcd 3.4", () => {
   const senders = ["lib", "templates"]
     .flatMap((folder) => readdirSync(folder, { recursive: true }).map((name) => `${folder}/${String(name)}`))
     .filter((file) => /\.(ts|hbs)$/.test(file))
@@ -38,7 +38,12 @@ test("AuthStatus: only one place sends it, which etcd-3.4.drills.ts covers", () 
           .match(/\bauthStatus\b|\bauth[ /",]+status\b/g)
           ?.map(() => file) ?? [],
     );
-  expect(senders).toEqual(["lib/verification/checks/authentication.ts"]);
+  expect(senders.toSorted()).toEqual([
+    // A restore only asks members that cdktf-etcd has deployed, which run 3.5 or later.
+    "lib/backups/late-users.ts",
+    // etcd-3.4.drills.ts covers this one.
+    "lib/verification/checks/authentication.ts",
+  ]);
 });
 
 test("verify: every security check that cannot finish warns, and fails with `strict`", async () => {
