@@ -56,15 +56,17 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? high : (low + high) / 2;
 }
 
-/** Returns a table row. `against` is the measurement to compare with. */
+/** Returns a table row. `against` are the measurements to compare with. */
 export function row(
   label: string,
   tookMs: number,
-  against?: { readonly label: string; readonly tookMs: number },
+  ...against: readonly { readonly label: string; readonly tookMs: number }[]
 ): string[] {
-  return [
-    label,
-    `${tookMs.toFixed(0)} ms`,
-    against === undefined ? "" : `${(tookMs / against.tookMs).toFixed(2)} × ${against.label}`,
-  ];
+  const ratios = against.map((other) => `${(tookMs / other.tookMs).toFixed(2)} × ${other.label}`);
+  return [label, `${tookMs.toFixed(0)} ms`, ratios.join(", ")];
+}
+
+/** Prints a row of a Markdown table, as in README.md. */
+export function printCells(cells: readonly (string | number)[]): void {
+  console.log(`| ${cells.join(" | ")} |`);
 }

@@ -36,21 +36,12 @@ export async function benchServices(rounds: number, isTls: boolean): Promise<str
       return performance.now() - began;
     });
     const [usingEtcdctl, usingEtcd3, own] = clients;
-    const of = (times: ReadonlyMap<Client, number>, client: Client): number => times.get(client) ?? 0;
+    const of = (client: Client) => ({ label: client.label, tookMs: latencies.get(client) ?? 0 });
     const kind = isTls ? "with mutual TLS" : "without TLS";
-    const seen = (client: Client, ...against: readonly Client[]): string[][] =>
-      (against.length === 0 ? [undefined] : against).map((other, index) =>
-        row(
-          index === 0 ? `– ${client.label}` : "",
-          of(latencies, client),
-          other && { label: other.label, tookMs: of(latencies, other) },
-        ),
-      );
     return [
-      [`three members ${kind}: time until a watch reports a registration`, "", ""],
-      ...seen(usingEtcdctl),
-      ...seen(usingEtcd3),
-      ...seen(own, usingEtcd3, usingEtcdctl),
+      row(`three members ${kind}: etcdctl lease grant, put and watch`, of(usingEtcdctl).tookMs),
+      row(`– ${usingEtcd3.label}`, of(usingEtcd3).tookMs),
+      row(`– ${own.label}`, of(own).tookMs, of(usingEtcd3), of(usingEtcdctl)),
     ];
   } finally {
     for (const client of clients) await client.stop();
@@ -113,7 +104,7 @@ async function etcdctlClient(connection: Connection): Promise<Client> {
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
   return {
-    label: "etcdctl: lease grant, put, watch",
+    label: "etcdctl",
     registerAndWatch: async (name) => {
       const seen = waiters.of(prefix + name);
       register(prefix + name);
@@ -130,7 +121,7 @@ async function etcdctlClient(connection: Connection): Promise<Client> {
 /** The minimum with `etcd3` and a single member: it does not renew leases, and does not reconnect. */
 async function etcd3Client({ endpoints, tls }: RawCluster): Promise<Client> {
   const prefix = "/micro/plain/";
-  const etcd = openEtcd3(parseEndpoints({ endpoints })[0]!, { tls, leftMs: () => 10_000 });
+  const etcd = openEtcd3(parseEndpoints({ endpoints })[0]!, { tls, callTimeoutMs: 10_000 });
   const waiters = new KeyWaiters();
   const watcher = await etcd.watch().prefix(prefix).create();
   watcher.on("put", ({ key }) => waiters.see(key.toString()));

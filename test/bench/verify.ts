@@ -6,7 +6,9 @@ import { connectionTo, cdktfEtcd, sameFacts } from "./same-facts";
 /** Compares `verify` with the calls that get the same facts, one after another, on three members. */
 export async function benchVerify(rounds: number, tls: boolean): Promise<string[][]> {
   const binaries = await defaultEtcd();
-  const cluster = await RawCluster.start({ binaries, ...(tls ? { tls: {} } : {}) });
+  // Nobody reads the members' output during the measurement, so warnings about rejected connections would block them.
+  const flags = ["--log-level=error"];
+  const cluster = await RawCluster.start({ binaries, flags, ...(tls ? { tls: {} } : {}) });
   try {
     const connection = connectionTo(cluster, binaries);
     const calls = sameFacts(

@@ -1,5 +1,6 @@
 import type { WriteCheck } from "../../support/load/write-check";
 import type { AcknowledgedWrite } from "../../support/load/write-program";
+import { printCells } from "../measure";
 import { MEMBERS, type LargeCluster } from "./cluster";
 import { runCommand, seconds, type CommandResult } from "./programs";
 
@@ -23,7 +24,8 @@ export class Report {
   readonly excused = new Set<AcknowledgedWrite>();
 
   constructor(private readonly cluster: LargeCluster) {
-    printCells("measured", HEAD);
+    printCells(["measured", ...HEAD]);
+    printCells(["---", ...HEAD.map(() => "--:")]);
   }
 
   async measure(label: string, work: () => Promise<CommandResult | undefined>): Promise<Measurement> {
@@ -82,7 +84,7 @@ export class Report {
 
 export function printRow(measured: Measurement, bareMs?: number, lost?: number): void {
   const { label, command, tookMs, pauseMs, slowestMs, failed } = measured;
-  printCells(label, [
+  const cells = [
     command && (command.code ?? "killed"),
     seconds(tookMs),
     bareMs && `${(bareMs / 1000).toFixed(2)} s`,
@@ -92,9 +94,6 @@ export function printRow(measured: Measurement, bareMs?: number, lost?: number):
     lost,
     command && `${(command.peakBytes / 1e6).toFixed(0)} MB`,
     command && seconds(command.longestSilenceMs),
-  ]);
-}
-
-function printCells(label: string, cells: readonly (string | number | undefined)[]): void {
-  console.log(label.padEnd(20) + cells.map((cell) => String(cell ?? "–").padStart(11)).join(""));
+  ];
+  printCells([label, ...cells.map((cell) => cell ?? "–")]);
 }

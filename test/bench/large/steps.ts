@@ -59,7 +59,7 @@ export async function benchLarge(): Promise<void> {
 async function runSteps(cluster: LargeCluster, names: readonly string[]): Promise<void> {
   const { dbSize, version } = await cluster.clients[0]!.maintenance.status();
   console.log(
-    `${(Number(dbSize) / 1e6).toFixed(0)} MB, etcd ${version}, Node ${process.version}, ${cpus().length} cores`,
+    `${(Number(dbSize) / 1e6).toFixed(0)} MB, etcd ${version}, Node ${process.version}, ${cpus().length} cores\n`,
   );
 
   const report = new Report(cluster);
@@ -107,7 +107,7 @@ async function inspect(cluster: LargeCluster, report: Report, state: "cached" | 
     const worst = measured.toSorted((a, b) => b.pauseMs - a.pauseMs)[0]!;
     const failed = measured.reduce((sum, run) => sum + run.failed, 0);
     await report.add({ ...worst, failed }, worst.command && bareMs);
-    console.log(`  pauses: ${measured.map(({ pauseMs }) => pauseMs).join(", ")} ms`);
+    log(`${worst.label}: pauses of ${measured.map(({ pauseMs }) => pauseMs).join(", ")} ms`);
   }
 }
 
@@ -171,10 +171,10 @@ async function restore(cluster: LargeCluster, report: Report, label = "restore")
   });
 
   await report.add(measured, undo.restoreMs && saveMs + MEMBERS * undo.restoreMs + plain.tookMs, undo);
-  console.log(
-    `  outage of ${seconds(measured.pauseMs)}: ${(measured.pauseMs / plain.pauseMs).toFixed(2)} × stop and start`,
+  log(
+    `outage of ${seconds(measured.pauseMs)}: ${(measured.pauseMs / plain.pauseMs).toFixed(2)} × stop and start`,
   );
-  console.log(`  the undo has ${replaced.length - undo.lost.length} of ${replaced.length} replaced writes`);
+  log(`the undo has ${replaced.length - undo.lost.length} of ${replaced.length} replaced writes`);
   if (undo.problems.length > 0) report.fail("lost write in the undo", undo.problems);
 }
 
