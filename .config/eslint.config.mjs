@@ -170,6 +170,7 @@ export default tseslint.config(
                 "./common/heartbeat.ts",
                 "./common/lazy-require.ts",
                 "./common/messages.ts",
+                "./common/poll.ts",
                 "./common/time.ts",
               ],
               message:
@@ -178,7 +179,14 @@ export default tseslint.config(
             {
               target: "./lib/discovery",
               from: "./lib",
-              except: ["./discovery", "./client", "./common/errors.ts", "./common/lazy-require.ts"],
+              except: [
+                "./discovery",
+                "./client",
+                "./common/errors.ts",
+                "./common/lazy-require.ts",
+                "./common/parse-json.ts",
+                "./common/poll.ts",
+              ],
               message:
                 "lib/discovery is for applications and works with any etcd cluster. It may only use lib/client.",
             },
@@ -197,7 +205,13 @@ export default tseslint.config(
             {
               target: "./lib/x509",
               from: "./lib",
-              except: ["./x509", "./common/errors.ts", "./common/messages.ts", "./common/time.ts"],
+              except: [
+                "./x509",
+                "./common/errors.ts",
+                "./common/messages.ts",
+                "./common/read-input.ts",
+                "./common/time.ts",
+              ],
               message: "lib/x509 may only use the listed files of lib/common.",
             },
             {

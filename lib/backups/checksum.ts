@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { pipeline } from "node:stream";
 import { constants, createGunzip, gunzipSync } from "node:zlib";
-import { readBytes } from "./database-format";
+import { readPart } from "../common/read-part";
 
 /** How much of a file is read to recognize its format. */
 const FIRST_BYTES = 4096;
@@ -47,7 +47,7 @@ type ChecksumState = "whole" | "broken" | "no-checksum";
 
 export async function checksumState(path: string, signal: AbortSignal): Promise<ChecksumState> {
   try {
-    const start = await firstBytes(path);
+    const start = firstBytes(path);
     const isCompressed = isGzip(start);
     const content = isCompressed ? gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH }) : start;
     if (!isDatabase(content)) return "broken";
@@ -83,7 +83,7 @@ async function verifyChecksum(content: AsyncIterable<Buffer>): Promise<ChecksumS
   return hash.digest().equals(last) ? "whole" : "broken";
 }
 
-export const firstBytes = (path: string): Promise<Buffer> => readBytes(path, 0, FIRST_BYTES);
+export const firstBytes = (path: string): Buffer => readPart(path, 0, FIRST_BYTES);
 
 /** Whether a file starts with gzip's magic number: https://www.rfc-editor.org/rfc/rfc1952#page-5 */
 export const isGzip = (start: Buffer): boolean => start[0] === 0x1f && start[1] === 0x8b;

@@ -2,10 +2,9 @@
  * Reads and replaces the small buckets of a database, which no program of etcd does without a running member and a
  * user. The layout is in https://github.com/etcd-io/bbolt/tree/main/internal/common.
  */
-import { createReadStream } from "node:fs";
 import { appendFile, open, truncate } from "node:fs/promises";
-import { buffer } from "node:stream/consumers";
 import { ExternalError } from "../common/errors";
+import { readPart } from "../common/read-part";
 
 /** The keys of a bucket, decoded as Latin-1, with their values. */
 export type Entries = ReadonlyMap<string, Buffer>;
@@ -37,10 +36,6 @@ const MAX_ELEMENTS = 0xfffe;
  */
 const INLINE_PAGE = 16;
 
-/** Reads a range of a file. Returns fewer bytes at the end of the file. */
-export const readBytes = (file: string, start: number, bytes: number): Promise<Buffer> =>
-  buffer(createReadStream(file, { start, end: start + bytes - 1 }));
-
 /** Returns the minimum size of a complete bbolt database file, read from its first bytes (`start`). */
 export const usedBytes = (start: Buffer): number =>
   start.readUInt32LE(META.pageSize) * Number(start.readBigUInt64LE(META.pageCount));
@@ -51,24 +46,22 @@ export const usedBytes = (start: Buffer): number =>
  * @returns no entries if there is no such bucket
  * @throws {RangeError} if the file is damaged
  */
-export async function readBucket(file: string, name: string): Promise<Entries> {
-  const { pageSize, buckets } = await readRoot(file);
+export function readBucket(file: string, name: string): Promise<Entries> {
+  const { pageSize, buckets } = readRoot(file);
   const bucket = buckets.get(name);
-  return bucket === undefined ? new Map() : readEntries(file, pageSize, bucket);
+  return Promise.resolve(bucket === undefined ? new Map() : readEntries(file, pageSize, bucket));
 }
 
 /** Reads the meta page that bbolt would use, which is the newest valid one, and the top-level buckets. */
-async function readRoot(
-  file: string,
-): Promise<{ pageSize: number; meta: Buffer; buckets: Map<string, Buffer> }> {
-  const first = await readBytes(file, 0, META.end);
+function readRoot(file: string): { pageSize: number; meta: Buffer; buckets: Map<string, Buffer> } {
+  const first = readPart(file, 0, META.end);
   const pageSize = first.readUInt32LE(META.pageSize);
-  const second = await readBytes(file, pageSize, META.end);
+  const second = readPart(file, pageSize, META.end);
   const rankOf = (meta: Buffer): bigint =>
     meta.readBigUInt64LE(META.checksum) === checksumOf(meta) ? meta.readBigUInt64LE(META.transaction) : -1n;
   const meta = rankOf(second) > rankOf(first) ? second : first;
 
-  return { pageSize, meta, buckets: await readEntries(file, pageSize, meta.subarray(META.rootPage)) };
+  return { pageSize, meta, buckets: readEntries(file, pageSize, meta.subarray(META.rootPage)) };
 }
 
 /** Returns the checksum of a meta page, which is the 64-bit FNV-1a hash: `Sum64` in bbolt's meta.go. */
@@ -90,7 +83,7 @@ export async function replaceBuckets(
   file: string,
   replaced: Readonly<Record<string, Entries>>,
 ): Promise<void> {
-  const { pageSize, meta, buckets } = await readRoot(file);
+  const { pageSize, meta, buckets } = readRoot(file);
   const endBytes = usedBytes(meta);
   let pageCount = meta.readBigUInt64LE(META.pageCount);
 
@@ -151,12 +144,12 @@ function leafPage(entries: Entries, elementFlags: number): Buffer {
   return Buffer.concat(parts);
 }
 
-async function readEntries(file: string, pageSize: number, bucket: Buffer): Promise<Map<string, Buffer>> {
+function readEntries(file: string, pageSize: number, bucket: Buffer): Map<string, Buffer> {
   const entries = new Map<string, Buffer>();
   const ids = new Set([bucket.readBigUInt64LE()]);
 
   for (const id of ids) {
-    const page = id === 0n ? bucket.subarray(INLINE_PAGE) : await readPage(file, pageSize, id);
+    const page = id === 0n ? bucket.subarray(INLINE_PAGE) : readPage(file, pageSize, id);
     for (let index = 0; index < page.readUInt16LE(PAGE.count); index += 1) {
       const element = page.subarray(PAGE.elements + index * ELEMENT.end);
       if (page.readUInt16LE(PAGE.flags) === BRANCH_FLAG) {
@@ -173,10 +166,10 @@ async function readEntries(file: string, pageSize: number, bucket: Buffer): Prom
   return entries;
 }
 
-async function readPage(file: string, pageSize: number, id: bigint): Promise<Buffer> {
+function readPage(file: string, pageSize: number, id: bigint): Buffer {
   const start = Number(id) * pageSize;
-  const overflow = (await readBytes(file, start, pageSize)).readUInt32LE(PAGE.overflow);
-  return readBytes(file, start, pageSize * (1 + overflow));
+  const overflow = readPart(file, start, pageSize).readUInt32LE(PAGE.overflow);
+  return readPart(file, start, pageSize * (1 + overflow));
 }
 
 /**

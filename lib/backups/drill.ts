@@ -4,9 +4,10 @@ import { closeSync, openSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { pause, withTimeout } from "../client";
+import { withTimeout } from "../client";
 import { compareReleases, minorVersion } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
+import { pause } from "../common/poll";
 import {
   createDataDir,
   DamagedSnapshotError,

@@ -1,8 +1,9 @@
 /** Refuses an empty cluster beside its backups. It would look healthy, and its own backups would replace them. */
 import { ExternalError } from "../common/errors";
+import { formatTime } from "../common/time";
 import { backupName, type Backup, type BackupProblem, type BackupStore, type Restore } from "./backup";
 import { repeatsFinished, restoreCommand } from "./restore-record";
-import { formatTime, isInFuture, oldestFirst } from "./select";
+import { isInFuture, oldestFirst } from "./select";
 
 /**
  * Returns the line of advice that restores the latest backup, preferably a regular one; undefined if there is none.

@@ -1,7 +1,7 @@
 /** Keeps a repeated command, such as the retry of a script, from discarding the writes since a restore. */
 import { quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
-import { DAY_MS } from "../common/time";
+import { DAY_MS, formatTime } from "../common/time";
 import { backupName, isSameBackup, parseBackupName, type BackupFacts, type Restore } from "./backup";
 import {
   hasMixedData,
@@ -13,7 +13,6 @@ import {
   resumes,
 } from "./restore-record";
 import { timeOfRevision } from "./revision";
-import { formatTime } from "./select";
 import { hasUnsaved, undoAdvice, type UndoContext } from "./undo";
 
 /** A reason to refuse a restore, with the lines of advice that get past it. */

@@ -21,6 +21,7 @@ import { addToRunContext, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { quoteForShell } from "../common/messages";
 import { printWarning } from "../common/print";
+import { formatTime } from "../common/time";
 import { impliesUsers } from "./access";
 import { readAuthentication } from "./auth-buckets";
 import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
@@ -31,7 +32,6 @@ import { hasMixedData, lastFinished, restoreCommand, resumeCommand, resumes } fr
 import { openSource, SOURCE_IO, type RestoreRequest } from "./restore-source";
 import { review, type RestoreContext, type Review, type Source } from "./review";
 import { canBeExceeded, chooseRevision } from "./revision";
-import { formatTime } from "./select";
 import { untilServing } from "./serving";
 import { explainFileError, replaceUsers, requireTemporarySpace } from "./snapshot-file";
 import { backupTime } from "./take";

@@ -8,7 +8,8 @@ import { labelOf } from "../cluster/traits";
 import { formatSize } from "../cluster/units";
 import { commandFor, quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
-import { joinAnd } from "../common/messages";
+import { counted, joinAnd } from "../common/messages";
+import { formatTime } from "../common/time";
 import { planAccess, type AccessPlan, type PresentAccess } from "./access";
 import { alarmsIn } from "./alarms";
 import { readAuthentication, type Authentication } from "./auth-buckets";
@@ -16,7 +17,6 @@ import { describeChanges, describeLockout, type Operator } from "./authenticatio
 import type { Backup, BackupFacts, Restore, RestoreMachines } from "./backup";
 import { drill } from "./drill";
 import { readPresentState, type PresentState } from "./present-state";
-import { formatCount, formatTime } from "./select";
 import { defragment, requireTemporarySpace, type Snapshot } from "./snapshot-file";
 import type { BackupContext, SourceMember } from "./take";
 
@@ -86,7 +86,7 @@ export async function review(
   requireTemporarySpace(undoBytes(context.machines.databaseBytes), original);
   const snapshot = await fitIntoQuota(original, context);
   const { keys } = await drill(snapshot, context);
-  onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${formatCount(keys, "key")}`);
+  onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${counted(keys, "key")}`);
 
   context.onStep?.("reading the present state");
   const { member, whyUnreachable, ...present } = await readPresentState(facts, last, context);
@@ -187,6 +187,6 @@ function describeLoss(
 
   const count = present.revision - revision;
   if (!present.hasQuorum && count === 0) return `only writes that did not reach ${present.name}`;
-  const loss = `${formatCount(count, "revision")} ${since}`;
+  const loss = `${counted(count, "revision")} ${since}`;
   return present.hasQuorum ? loss : `at least ${loss}`;
 }

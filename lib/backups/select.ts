@@ -1,9 +1,9 @@
 import { existsSync, statSync } from "node:fs";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
-import { quote, quoteForShell } from "../common/messages";
+import { counted, quote, quoteForShell } from "../common/messages";
 import { printWarning } from "../common/print";
-import { DAY_MS, formatDay } from "../common/time";
+import { DAY_MS, formatDay, formatTime } from "../common/time";
 import { backupName, parseBackupName, type Backup, type BackupStore } from "./backup";
 
 export interface BackupQuery {
@@ -32,7 +32,7 @@ export const isInFuture = ({ time }: Backup): boolean => Date.parse(time) > Date
 export function futureWarnings(backups: readonly Backup[]): { message: string; remedy: string }[] {
   const ignored = backups.filter(isInFuture);
   return ignored.slice(0, 1).map((first) => ({
-    message: `ignoring ${formatCount(ignored.length, "backup")} dated in the future, such as ${backupName(first)}`,
+    message: `ignoring ${counted(ignored.length, "backup")} dated in the future, such as ${backupName(first)}`,
     remedy:
       "check the clocks of this machine and the members; a restore only uses such a backup with --from NAME",
   }));
@@ -62,15 +62,7 @@ export async function selectBackup(store: BackupStore, { name, at }: BackupQuery
 
 function describeQuery({ name, at }: BackupQuery): string {
   if (name !== undefined) return `backup ${name}`;
-  return at === undefined ? "regular backup" : `backup from ${formatTime(at.toISOString())} or earlier`;
-}
-
-/** Formats an ISO time as `2026-12-25 14:05:00 UTC`, which {@link parseTime} accepts. */
-export const formatTime = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 19)} UTC`;
-
-export function formatCount(count: number, noun: string): string {
-  const unit = count === 1 ? noun : `${noun}s`;
-  return `${count.toLocaleString("en-US")} ${unit}`;
+  return at === undefined ? "regular backup" : `backup from ${formatTime(at)} or earlier`;
 }
 
 const TIME =
@@ -111,7 +103,7 @@ export function parseBackupTime(text: string, now = new Date()): Date {
   const [, hours, minutes] = /GMT([+-]\d\d)(\d\d)/.exec(new Date(`${date}T${time}`).toString())!;
   const reading = (offset: string): string => {
     const value = `${text.trimEnd()}${offset}`;
-    return `--at ${quoteForShell(value)}, which is ${formatTime(parseTime(value, now).toISOString())}`;
+    return `--at ${quoteForShell(value)}, which is ${formatTime(parseTime(value, now))}`;
   };
   throw new UsageError(`--at ${quoteForShell(text)} has no time zone, and this machine does not use UTC`, {
     remedy: `for this machine's time, use ${reading(`${hours}:${minutes}`)}\nfor UTC, use ${reading("Z")}`,

@@ -10,7 +10,7 @@ import { constants, createGunzip, createGzip } from "node:zlib";
 import type { EtcdTools } from "../binaries/tools";
 import type { NewMember } from "../changes/membership";
 import { initialCluster } from "../cluster/cluster";
-import { compareReleases, minorVersion, parseRelease } from "../cluster/etcd-release";
+import { compareReleases, minorVersion, isRelease } from "../cluster/etcd-release";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import type { StepProgress } from "../common/heartbeat";
@@ -56,7 +56,7 @@ export interface Snapshot {
 /** Whether data from etcd `version` is too new for the given etcd binaries, e.g. 3.6 data for 3.5 binaries. */
 export const isNewerThanTools = (version: string | undefined, { release }: EtcdTools): boolean =>
   version !== undefined &&
-  parseRelease(version) !== undefined &&
+  isRelease(version) &&
   compareReleases(minorVersion(version), minorVersion(release)) > 0;
 
 export class DamagedSnapshotError extends ExternalError {
@@ -153,7 +153,7 @@ export async function unpack(source: string, label: string, workspace: Workspace
   const file = temporaryFile(workspace);
   workspace.onStep?.(`unpacking ${label}`);
 
-  const isCompressed = isGzip(await firstBytes(source));
+  const isCompressed = isGzip(firstBytes(source));
   const decoder = isCompressed ? createGunzip({ chunkSize: CHUNK_BYTES }) : new PassThrough();
   try {
     await pipeline(readChunks(source), decoder, createWriteStream(file, { mode: 0o600 }), {
@@ -174,7 +174,7 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
   const { signal } = workspace;
   workspace.onStep?.(`checking ${label}`);
 
-  const start = await firstBytes(file);
+  const start = firstBytes(file);
   if (!isDatabase(start)) {
     const [format] = ARCHIVES.find(([, at, magic]) => start.toString("hex", at).startsWith(magic)) ?? [];
     if (format === undefined) throw new DamagedSnapshotError(label, "it is not an etcd v3 snapshot");

@@ -2,7 +2,7 @@ import {
   compareReleases,
   minorVersion,
   OLDEST_SUPPORTED_RELEASE,
-  parseRelease,
+  isRelease,
   type Architecture,
 } from "../cluster/etcd-release";
 import { tryOrUndefined } from "../common/errors";
@@ -84,7 +84,7 @@ export type EtcdFinder = (search: EtcdSearch) => Promise<SourceAnswer>;
  */
 export function releaseMismatch(release: string, wanted: string | undefined): string | undefined {
   if (wanted !== undefined) {
-    const offered = parseRelease(wanted) === undefined ? minorVersion(release) : release;
+    const offered = isRelease(wanted) ? release : minorVersion(release);
     return offered === wanted ? undefined : `is etcd ${release}, not ${wanted}`;
   }
 
@@ -99,7 +99,7 @@ export function hostArchitecture(): Architecture | undefined {
 }
 
 /** The release of a binary, or why it cannot be used. */
-export type ReleaseAnswer =
+type ReleaseAnswer =
   | { readonly release: string; readonly problem?: undefined }
   | { readonly release?: undefined; readonly problem: string };
 
@@ -127,7 +127,7 @@ export async function readRelease(
   });
 
   const release = /^etcd(?:ctl|utl)? version: (\S+)$/im.exec(result.stdout)?.[1];
-  if (release !== undefined && parseRelease(release) !== undefined) return { release };
+  if (release !== undefined && isRelease(release)) return { release };
   if (release !== undefined) return { problem: `is etcd "${release}", which is not a final release` };
   if (result.failure !== undefined) return { problem: `does not run on this machine: ${result.failure}` };
   return { problem: `is not etcd: "--version" does not print "etcd Version: ..."` };

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { compareReleases, parseRelease, pinnedSha256 } from "../cluster/etcd-release";
+import { compareReleases, isRelease, pinnedSha256 } from "../cluster/etcd-release";
 import { protectFolder } from "../common/private-folder";
 import { foundEtcd, readRelease, releaseMismatch, type EtcdSearch, type SourceAnswer } from "./etcd-source";
 
@@ -89,7 +89,7 @@ async function entriesOf(cacheDir: string): Promise<{ origin: CachedOrigin; rele
   for (const origin of Object.keys(CACHED_ORIGINS) as CachedOrigin[]) {
     protectFolder(join(cacheDir, origin));
     for (const release of await readdir(join(cacheDir, origin)).catch(() => [])) {
-      if (parseRelease(release) !== undefined) entries.push({ origin, release });
+      if (isRelease(release)) entries.push({ origin, release });
     }
   }
   return entries.sort((a, b) => compareReleases(b.release, a.release));

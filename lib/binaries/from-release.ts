@@ -2,6 +2,7 @@ import { chmod, mkdir, readdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { checksumsUrl, DEFAULT_RELEASE, tarballName, tarballUrl } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
+import { reasonOf } from "../common/messages";
 import { runProgram } from "../common/run-program";
 import { publishFolder, withScratchFolder } from "./cache";
 import { fetchChecksums } from "./download";
@@ -102,8 +103,7 @@ async function unpackTarball(tarball: string, into: string): Promise<void> {
       "type" in entry &&
       entry.type === "File",
   }).catch((error: unknown) => {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new ExternalError(`cannot unpack the tarball: ${reason}`);
+    throw new ExternalError(`cannot unpack the tarball: ${reasonOf(error)}`);
   });
 }
 

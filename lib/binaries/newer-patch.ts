@@ -18,7 +18,7 @@ export interface Patch {
 }
 
 /** The result of a search for later patches. */
-export interface PatchSearch {
+interface PatchSearch {
   /** The newest patch that was found; undefined if none was. */
   readonly newest: Patch | undefined;
   /** Why the search may have missed a later patch, e.g. a timeout or no `SHA256SUMS` at all; otherwise undefined. */

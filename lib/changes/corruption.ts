@@ -1,7 +1,8 @@
 /** Finds members with corrupt data. Pages of the database have no checksums, so only a comparison shows the damage. */
-import { pause, settle, type MemberClient } from "../client";
+import { settle, type MemberClient } from "../client";
 import { getStatus, listMembers } from "../client/member-status";
 import { quorum } from "../cluster/cluster";
+import { pause } from "../common/poll";
 import { largestGroup } from "../verification/group-by";
 import {
   hashRound,

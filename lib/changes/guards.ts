@@ -20,7 +20,7 @@ import { dataReleasesIn, otherMinorRelease, releaseRefusal, wantedReleaseIn } fr
 import { QUOTA, quotaIn } from "./time-limit";
 import { unreachableMajorityError } from "./unreachable";
 
-export interface GuardContext {
+interface GuardContext {
   readonly state: ClusterState;
   readonly steps: readonly Step[];
   readonly allowDowntime: boolean;

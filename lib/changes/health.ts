@@ -1,7 +1,7 @@
-import { pause } from "../client";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { joinAnd } from "../common/messages";
+import { pause } from "../common/poll";
 import type { Progress } from "../common/print";
 import type { ClusterConnection, MemberStatus, VerificationReport, VerifyOptions } from "../verification";
 import type { Check } from "../verification/check";

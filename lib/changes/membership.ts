@@ -1,9 +1,10 @@
 /** Changes of etcd's member list. Each request can be repeated. */
-import { ClusterClient, EndpointProblem, isAboutUser, pause, settle, type MemberRequest } from "../client";
+import { ClusterClient, EndpointProblem, isAboutUser, settle, type MemberRequest } from "../client";
 import { getStatus, listMembers } from "../client/member-status";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { quote } from "../common/messages";
+import { pause } from "../common/poll";
 import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
 import { leaderAndFollowers, type MembersAnswer, type WantedMember } from "./cluster-state";
 import { WAIT_LONGER } from "./time-limit";

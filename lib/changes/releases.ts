@@ -16,7 +16,7 @@ import type { WaitOptions } from "./health";
  * Returns the oldest etcd release that any member runs or last ran. Undefined if unknown, as in a new cluster. The
  * oldest release determines the format of the cluster's data.
  */
-export const dataReleaseIn = (state: ClusterState): string | undefined => dataReleasesIn(state)[0];
+const dataReleaseIn = (state: ClusterState): string | undefined => dataReleasesIn(state)[0];
 
 /** Returns the etcd release that each member with data runs or last ran, oldest first. */
 export function dataReleasesIn({ actual, listed }: ClusterState): string[] {

@@ -1,5 +1,6 @@
 /** Options and help texts shared by several commands. */
 import { Command } from "commander";
+import type { Run } from "./exit-codes";
 
 /** Flags and help text of the command-line options that several commands share. */
 export const OPTIONS = {
@@ -55,9 +56,24 @@ Command-line options override environment variables.
 
 /** A Commander command with chainable methods that add the shared options and examples. */
 export class CliCommand extends Command {
+  constructor(
+    name: string | undefined,
+    private readonly run: Run,
+  ) {
+    super(name);
+  }
+
   /** Overrides Commander's factory method, so that subcommands are `CliCommand`s too. */
   override createCommand(name?: string): CliCommand {
-    return new CliCommand(name);
+    return new CliCommand(name, this.run);
+  }
+
+  /** Sets the action. It gets the signal for Ctrl-C and Commander's arguments, and can return an exit code. */
+  // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- the alternative is `any[]`
+  runs<Args extends unknown[]>(
+    body: (signal: AbortSignal, ...args: Args) => Promise<number> | Promise<void>,
+  ): this {
+    return this.action((...args: Args) => this.run((signal) => body(signal, ...args)));
   }
 
   /** Adds the named options from {@link OPTIONS} to this command. The help lists them in the order given. */

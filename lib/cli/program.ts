@@ -54,7 +54,7 @@ const TERRAFORM_STEPS = ["aws", () => import("./commands/terraform-steps.js")] a
  * visible subcommands if none is named.
  */
 export async function program(argv: readonly string[], run: Run): Promise<Command> {
-  const root = new CliCommand("cdktf-etcd")
+  const root = new CliCommand("cdktf-etcd", run)
     .description("Deploy and check etcd clusters on AWS, over SSH or on this machine.")
     .version(packageVersion(), "-V, --version", "print the version")
     .helpOption("-h, --help", "print this help")
@@ -92,7 +92,7 @@ Exit codes: ${EXIT.ok} success, ${EXIT.unhealthy} cluster unhealthy or nothing f
 
   const matching = [...COMMANDS, TERRAFORM_STEPS].filter(([name]) => name === commandName);
   for (const [, load, group = ""] of matching.length > 0 ? matching : COMMANDS) {
-    (await load()).declare(root.commandsGroup(group), run);
+    (await load()).declare(root.commandsGroup(group));
   }
   return root;
 }

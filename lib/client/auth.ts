@@ -1,4 +1,5 @@
 import type { IPermission } from "etcd3";
+import type { KeyRange } from "./key-value";
 import type { MemberClient } from "./member-client";
 import { isAboutUser, settle, type Answer } from "./problem";
 
@@ -57,6 +58,12 @@ export async function grantRoot(member: MemberClient, name: string, isNew: boole
 export const rolesOf = async (member: MemberClient, name: string): Promise<readonly string[]> =>
   (await member.call(({ auth }, call) => auth.userGet({ name }, call))).roles;
 
+/**
+ * The most users among which a check or a single grant looks for full access. That takes a request for each user and
+ * each role, and etcd commits and logs each of them.
+ */
+export const MAX_REVIEWED_USERS = 200;
+
 export interface FullAccess {
   readonly user: string;
   /** The role that lets the user write all keys. If no single role does, all of the user's roles with write access. */
@@ -99,10 +106,10 @@ async function writableRanges(member: MemberClient, role: string): Promise<reado
  * Whether the key ranges of these etcd permissions together cover all keys that start with a printable ASCII character
  * (`!` to `~`). This counts as full access, because other keys are rare.
  */
-function coverAllKeys(ranges: readonly IPermission[]): boolean {
+export function coverAllKeys(ranges: readonly KeyRange[]): boolean {
   // etcd combines all permissions of a user, so testing each range by itself would not be enough.
   let end: Buffer = Buffer.from("!");
-  for (const { key, range_end } of ranges.toSorted((a, b) => a.key.compare(b.key))) {
+  for (const { key, range_end = Buffer.alloc(0) } of ranges.toSorted((a, b) => a.key.compare(b.key))) {
     if (key.compare(end) > 0) return false;
     // A zero byte means no end. An empty end means only the key.
     if (range_end.equals(Buffer.of(0))) return true;

@@ -290,11 +290,11 @@ export function timedOut(callTimeoutMs: number, { needsQuorum = false } = {}): E
 
 /** Creates an {@link EndpointProblem} with the standard message and advice for `kind`. */
 export function endpointProblem(kind: ProblemKind, detail: string): EndpointProblem {
-  return fromRow(
-    rows.find((row) => row.kind === kind)!,
-    detail,
-  );
+  return fromRow(standardRow(kind), detail);
 }
+
+/** Returns the standard message and advice for `kind`. */
+export const standardRow = (kind: ProblemKind): Row => rows.find((row) => row.kind === kind)!;
 
 function fromRow(
   { kind, message, remedy }: Row,

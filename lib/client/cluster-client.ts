@@ -1,31 +1,21 @@
 import { parseEndpoints, type Address } from "./endpoint";
-import type { UserCredentials } from "./login";
-import { MemberClient } from "./member-client";
+import { MemberClient, type MemberClientOptions } from "./member-client";
 import { EndpointProblem, restate, type ProblemKind } from "./problem";
-import type { TlsOptions } from "./tls";
 
-export interface ClusterClientOptions {
+export interface ClusterClientOptions extends Omit<MemberClientOptions, "isForSnapshots"> {
   /** Client URLs of all members, for example `https://10.0.1.10:2379`. */
   readonly endpoints: readonly string[];
-  /**
-   * Certificates for `https://` endpoints. @default - the CAs that the system and Node trust, and no client certificate
-   */
-  readonly tls?: TlsOptions | undefined;
-  /** Credentials for clusters with authentication. @default - none */
-  readonly user?: UserCredentials | undefined;
   /**
    * The address to connect to for an endpoint, for example the local end of a tunnel.
    * @default - the endpoint's own host and port
    */
   readonly connectTo?: ((endpoint: string) => Address | undefined) | undefined;
-  /** Timeout of a single call. */
-  readonly callTimeoutMs: number;
 }
 
 /** How long to wait for a member's response before sending the same request to the next member in parallel. */
 const HEDGE_AFTER_MS = 300;
 
-export interface HedgeOptions {
+interface HedgeOptions {
   /** Member to send the request to first. @default - a random member, preferably one that is not failing */
   readonly first?: MemberClient | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -45,9 +35,9 @@ export class ClusterClient {
    *
    * @throws UsageError for invalid endpoints. Invalid certificates fail the first call.
    */
-  static open({ endpoints, connectTo, callTimeoutMs, ...options }: ClusterClientOptions): ClusterClient {
+  static open({ endpoints, connectTo, ...options }: ClusterClientOptions): ClusterClient {
     const members = parseEndpoints({ endpoints, connectTo }).map(
-      (endpoint) => new MemberClient(endpoint, { ...options, callTimeoutMs: () => callTimeoutMs }),
+      (endpoint) => new MemberClient(endpoint, options),
     );
     return new ClusterClient(members);
   }

@@ -1,5 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
-
 /** Settles like `promise`, or rejects with `error()` after `ms`. */
 export async function withDeadline<T>(promise: Promise<T>, ms: number, error: () => Error): Promise<T> {
   if (ms === Infinity) return promise;
@@ -29,12 +27,4 @@ export function withTimeout(signal: AbortSignal, ms: number): AbortSignal {
   const timeout = new AbortController();
   setTimeout(() => timeout.abort(new Error(`timed out after ${ms / 1000} s`)), ms).unref();
   return AbortSignal.any([signal, timeout.signal]);
-}
-
-/** Waits until the time is up or the signal is aborted. @returns false if it was aborted */
-export async function pause(ms: number, signal: AbortSignal | undefined): Promise<boolean> {
-  if (ms > 0) {
-    await sleep(ms, undefined, signal === undefined ? {} : { signal }).catch(() => undefined);
-  }
-  return signal?.aborted !== true;
 }

@@ -75,7 +75,7 @@ export function keepConnections(etcd: Etcd3): Etcd3 {
  * neither (`Http2SubchannelConnector` in its transport.ts), so each attempt to reach a frozen member would leave an
  * open socket, which keeps the process running.
  */
-export function limitHandshakes(etcd: Etcd3, handshakeMs: () => number): Etcd3 {
+export function limitHandshakes(etcd: Etcd3, handshakeMs: number): Etcd3 {
   for (const host of hostsOf(etcd)) {
     const handshakes = new Handshakes(handshakeMs);
     const credentials = host.channelCredentials;
@@ -111,7 +111,7 @@ class Handshakes {
   private readonly sockets = new Set<Socket>();
   private isClosed = false;
 
-  constructor(private readonly timeoutMs: () => number) {}
+  constructor(private readonly timeoutMs: number) {}
 
   async limit<T>(socket: Socket, connect: (socket: Socket) => Promise<T>): Promise<T> {
     this.sockets.add(socket);
@@ -124,7 +124,7 @@ class Handshakes {
     try {
       if (this.isClosed) socket.destroy();
       const timeoutError = (): Error => new Error(`timeout of the TLS handshake ${kindMarker("timed-out")}`);
-      return await withDeadline(Promise.race([connect(socket), closed]), this.timeoutMs(), timeoutError);
+      return await withDeadline(Promise.race([connect(socket), closed]), this.timeoutMs, timeoutError);
     } catch (error) {
       socket.destroy();
       throw error;

@@ -1,15 +1,17 @@
 /** Clients for single members and for whole clusters. Only this folder loads etcd3. */
 export {
+  coverAllKeys,
   grantRoot,
   hasPassword,
   isAuthEnabled,
+  MAX_REVIEWED_USERS,
   rolesOf,
   ROOT,
   usersWithFullAccess,
   type FullAccess,
 } from "./auth";
 export { classify, timedOut } from "./classify";
-export { pause, untilAborted, withDeadline, withTimeout } from "./deadline";
+export { untilAborted, withDeadline, withTimeout } from "./deadline";
 export { addressOf, parseEndpoints, type Address, type Endpoint } from "./endpoint";
 export { openSnapshot, requestStatus } from "./etcd3-fixes";
 export { keyValueOf, prefixRange, type KeyRange, type KeyValue } from "./key-value";

@@ -30,7 +30,7 @@ export class Login {
     /** A second client for the same member that sends no auth token, e.g. for the login request itself. */
     readonly anonymous: Etcd3,
     private readonly user: UserCredentials,
-    private readonly callTimeoutMs: () => number,
+    private readonly callTimeoutMs: number,
   ) {
     const { pool } = etcd as unknown as { pool: { authenticator: Authenticator } };
     const original = pool.authenticator;
@@ -80,12 +80,11 @@ export class Login {
   /** Logs in with the password, and returns a new auth token, or undefined if authentication is not enabled. */
   private async logIn(): Token {
     const { name, password } = this.user;
-    const callTimeoutMs = this.callTimeoutMs();
     try {
       // A login needs a quorum, and the member takes about 60 ms to check the password.
       return (await this.anonymous.auth.authenticate({ name, password })).token;
     } catch (error) {
-      const problem = classify(error, { callTimeoutMs, needsQuorum: true });
+      const problem = classify(error, { callTimeoutMs: this.callTimeoutMs, needsQuorum: true });
       if (problem.kind === "auth-not-enabled") return undefined;
       throw problem;
     }

@@ -3,18 +3,13 @@ import { classify, endpointProblem, timedOut, type FailedCall } from "./classify
 import { withDeadline } from "./deadline";
 import type { Endpoint } from "./endpoint";
 import { Login, type UserCredentials } from "./login";
-import { openEtcd3 } from "./open-etcd3";
+import { openEtcd3, type Etcd3Options } from "./open-etcd3";
 import { EndpointProblem } from "./problem";
-import type { TlsOptions } from "./tls";
 import { RawWatch, type WatchListener } from "./watch";
 
-export interface MemberClientOptions {
-  readonly tls?: TlsOptions | undefined;
+export interface MemberClientOptions extends Etcd3Options {
+  /** Credentials for clusters with authentication. @default - none */
   readonly user?: UserCredentials | undefined;
-  /** Returns the timeout for the next call. It is a function so that the timeout can change between calls. */
-  readonly callTimeoutMs: () => number;
-  /** Whether to tune the connection for snapshot downloads; see {@link MemberClient.forSnapshots}. @default false */
-  readonly isForSnapshots?: boolean | undefined;
 }
 
 export interface CallOptions {
@@ -84,7 +79,7 @@ export class MemberClient {
    * @throws EndpointProblem
    */
   async call<T>(ask: MemberRequest<T>, options: CallOptions = {}): Promise<T> {
-    const { callTimeoutMs = this.options.callTimeoutMs(), needsQuorum = true, isAnonymous = false } = options;
+    const { callTimeoutMs = this.options.callTimeoutMs, needsQuorum = true, isAnonymous = false } = options;
     const call = { callTimeoutMs: callTimeoutMs === Infinity ? 0 : callTimeoutMs, needsQuorum };
     return this.using(async (connection) => {
       const login = isAnonymous ? undefined : connection.login;
@@ -122,7 +117,7 @@ export class MemberClient {
         this.release(connection);
         listener.ended(problem);
       };
-      const call = { callTimeoutMs: this.options.callTimeoutMs(), needsQuorum: false };
+      const call = { callTimeoutMs: this.options.callTimeoutMs, needsQuorum: false };
       const open = (): Promise<RawWatch> =>
         RawWatch.open(connection.etcd, { ...listener, ended }, requiresLeader);
       const watch = await attempt(open, call, connection.login);
@@ -168,8 +163,8 @@ export class MemberClient {
   }
 
   private open(): Connection {
-    const { tls, user, callTimeoutMs, isForSnapshots } = this.options;
-    const connect = (): Etcd3 => openEtcd3(this.endpoint, { tls, leftMs: callTimeoutMs, isForSnapshots });
+    const { user, callTimeoutMs } = this.options;
+    const connect = (): Etcd3 => openEtcd3(this.endpoint, this.options);
     const etcd = connect();
     const login = user === undefined ? undefined : new Login(etcd, connect(), user, callTimeoutMs);
     return { etcd, login, uses: 0, isAbandoned: false };

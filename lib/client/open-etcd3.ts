@@ -5,10 +5,14 @@ import type { Endpoint } from "./endpoint";
 import { keepConnections, limitHandshakes, useTls } from "./etcd3-fixes";
 import { secureContextOf, type TlsOptions } from "./tls";
 
-interface Etcd3Options {
+export interface Etcd3Options {
+  /**
+   * Certificates for `https://` endpoints. @default - the CAs that the system and Node trust, and no client certificate
+   */
   readonly tls?: TlsOptions | undefined;
-  /** Returns the timeout for the next call or TLS handshake. It does not apply to streams. */
-  readonly leftMs: () => number;
+  /** Timeout of each call and TLS handshake. It does not apply to streams. */
+  readonly callTimeoutMs: number;
+  /** Whether to tune the connection for snapshot downloads. @default false */
   readonly isForSnapshots?: boolean | undefined;
 }
 
@@ -36,7 +40,7 @@ const SNAPSHOT_OPTIONS = { "grpc-node.flow_control_window": 16 * 2 ** 20 };
  */
 export function openEtcd3(
   { url, address, serverName }: Endpoint,
-  { tls, leftMs, isForSnapshots }: Etcd3Options,
+  { tls, callTimeoutMs, isForSnapshots }: Etcd3Options,
 ): Etcd3 {
   // Loaded on first use, because it is slow.
   const { Etcd3 } = lazyRequire("etcd3") as typeof import("etcd3");
@@ -50,7 +54,7 @@ export function openEtcd3(
     // The scheme is always http, because `useTls` replaces the credentials that etcd3 would create for https.
     hosts: `http://${host}:${address.port}`,
     // A function, because the deadline is a point in time.
-    defaultCallOptions: ({ isStream }) => (isStream ? {} : { deadline: Date.now() + leftMs() }),
+    defaultCallOptions: ({ isStream }) => (isStream ? {} : { deadline: Date.now() + callTimeoutMs }),
     // By default, etcd3 retries all calls three times, even writes, and then hides the cause with a circuit breaker.
     faultHandling: { host: () => noop, global: noop },
     grpcOptions: {
@@ -69,7 +73,7 @@ export function openEtcd3(
   });
 
   if (secureContext !== undefined) useTls(etcd, secureContext);
-  return limitHandshakes(keepConnections(etcd), leftMs);
+  return limitHandshakes(keepConnections(etcd), callTimeoutMs);
 }
 
 /**

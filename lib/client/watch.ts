@@ -29,16 +29,14 @@ export interface WatchListener {
   ended(problem: EndpointProblem | undefined): void;
 }
 
-export interface WatchRequest extends KeyRange {
-  /** ID for the new watch, chosen by the caller and greater than 0. The watch's replies carry this ID. */
-  readonly watchId: number;
+interface WatchRequest extends KeyRange {
   /** First revision to report. @default - the revision after the current one */
   readonly startRevision?: bigint;
 }
 
 type Duplex = IDuplexStream<IWatchRequest, IWatchResponse>;
 
-/** A gRPC watch stream to one member, which can carry any number of watches. It does not reconnect. */
+/** A gRPC watch stream to one member, for one watch. It does not reconnect. */
 export class RawWatch {
   private isEnded = false;
 
@@ -74,11 +72,11 @@ export class RawWatch {
   }
 
   /** Sends etcd a request to watch a key or key range. Does not wait for the reply. */
-  create({ key, range_end, watchId, startRevision }: WatchRequest): void {
+  create({ key, range_end, startRevision }: WatchRequest): void {
     const create_request = {
       key,
       ...(range_end === undefined ? {} : { range_end }),
-      watch_id: watchId,
+      watch_id: 1,
       ...(startRevision === undefined ? {} : { start_revision: String(startRevision) }),
     };
     // The member confirms or rejects the watch in a reply to the stream's listener.

@@ -47,7 +47,9 @@ const fileKeys = keys({
   /** Text of the file, which is written unchanged. */
   content: lines("text"),
   /** File permissions as a quoted octal number. The file belongs to root. @default "0644" */
-  permissions: text(/^0[0-7]{3}$/, 'an octal mode like "0644"').default("0644"),
+  permissions: text(/^0[0-7]{3}$/, 'an octal mode like "0644"', "write four digits, in quotes").default(
+    "0644",
+  ),
 });
 
 const ownKeys = keys({

@@ -5,7 +5,7 @@ import table from "./etcd-releases.json";
 export type Architecture = "amd64" | "arm64";
 
 /** The parts of a release number like 3.6.14. */
-export interface Release {
+interface Release {
   readonly major: number;
   readonly minor: number;
   readonly patch: number;
@@ -18,7 +18,7 @@ export interface Release {
 export type ReleaseLine = "3.5" | "3.6" | "3.7";
 
 /** Requirements for upgrading from one minor version of etcd to the next. */
-export interface LineSupport {
+interface LineSupport {
   /** Oldest patch release that can be upgraded to the next minor version, e.g. `3.6.11` for an upgrade to 3.7. */
   readonly leaveFrom?: string;
   /** URL of an etcd.io page, e.g. an upgrade guide. The error for a release that is too old to upgrade links to it. */
@@ -46,13 +46,8 @@ export const LINE = new RegExp(`^${NUMBER}\\.${NUMBER}$`);
 
 const PINNED: Readonly<Record<string, Readonly<Record<Architecture, string>>>> = table.releases;
 
-/** Parses a release like `3.6.14`; undefined for any other form (`3.6`, `v3.6.14`, `3.6.0-rc.1`). */
-export function parseRelease(text: string): Release | undefined {
-  const [, major, minor, patch] = RELEASE.exec(text) ?? [];
-  return patch === undefined
-    ? undefined
-    : { major: Number(major), minor: Number(minor), patch: Number(patch) };
-}
+/** Whether the text is a release like `3.6.14`, and not `3.6`, `v3.6.14` or `3.6.0-rc.1`. */
+export const isRelease = (text: string): boolean => RELEASE.test(text);
 
 /** The version that a member reports. */
 export interface ReportedVersion {
@@ -76,11 +71,9 @@ export function parseVersion(text: string): ReportedVersion | undefined {
  * @throws TypeError for anything else. Callers must validate the text before.
  */
 export function parseReleaseOrLine(text: string): Release {
-  const release = parseRelease(text);
-  if (release !== undefined) return release;
-  const [, major, minor] = LINE.exec(text) ?? [];
-  if (minor === undefined) throw new TypeError(`not an etcd release: ${JSON.stringify(text)}`);
-  return { major: Number(major), minor: Number(minor), patch: Number.POSITIVE_INFINITY };
+  if (!isRelease(text) && !LINE.test(text)) throw new TypeError(`not an etcd release: "${text}"`);
+  const [major = 0, minor = 0, patch = Number.POSITIVE_INFINITY] = text.split(".").map(Number);
+  return { major, minor, patch };
 }
 
 /**
@@ -116,7 +109,7 @@ export const PINNED_RELEASES: readonly string[] = Object.keys(PINNED).sort((a, b
 export const DEFAULT_LINE: ReleaseLine = "3.7";
 
 /** The default etcd release: the newest patch of {@link DEFAULT_LINE} whose checksums are in this package. */
-export const DEFAULT_RELEASE: string = defaultRelease();
+export const DEFAULT_RELEASE: string = newestPinned(DEFAULT_LINE)!;
 
 /** The minor version of a release: `3.6` for `3.6.14`. */
 export function minorVersion(release: string): string {
@@ -241,12 +234,6 @@ export function checksumsUrl(release: string, downloadBaseUrl: string = DEFAULT_
 /** Returns the newest release of a minor version (`3.6`) whose checksums are in this package, if any. */
 export function newestPinned(line: string): string | undefined {
   return PINNED_RELEASES.find((release) => minorVersion(release) === line);
-}
-
-function defaultRelease(): string {
-  const newest = newestPinned(DEFAULT_LINE);
-  if (newest === undefined) throw new Error(`etcd-releases.json has no ${DEFAULT_LINE} release`);
-  return newest;
 }
 
 /** Returns advice for a release without known checksums: the YAML to add, with a placeholder for each checksum. */

@@ -1,6 +1,6 @@
 import ipaddr from "ipaddr.js";
 import { quote } from "../common/messages";
-import { mustBe, refuse, type Parsed } from "./units";
+import { refuse, type Parsed } from "./units";
 
 /** A range of IPv4 addresses as numbers. */
 export interface Ipv4Range {
@@ -11,13 +11,10 @@ export interface Ipv4Range {
 
 /** Parses an address like `10.40.0.10`. Does not accept IPv6. */
 export function parseIpv4(text: string): Parsed<number> {
-  if (ipaddr.IPv6.isValid(text)) {
-    return {
-      ok: false,
-      message: `must be an IPv4 address like 10.40.0.10, got the IPv6 address ${quote(text)}`,
-    };
+  if (!ipaddr.IPv4.isValidFourPartDecimal(text)) {
+    const got = ipaddr.IPv6.isValid(text) ? `the IPv6 address ${quote(text)}` : quote(text);
+    return { ok: false, message: `must be an IPv4 address like 10.40.0.10, got ${got}` };
   }
-  if (!ipaddr.IPv4.isValidFourPartDecimal(text)) return mustBe("an IPv4 address like 10.40.0.10", text);
   return { ok: true, value: text.split(".").reduce((sum, byte) => sum * 256 + Number(byte), 0) };
 }
 

@@ -1,16 +1,7 @@
 import { joinAnd } from "../common/messages";
 import { failureTolerance, type AwsCluster, type AwsSubnet, type Cluster, type Member } from "./cluster";
 import type { ParsedAws, ParsedDefinition } from "./definition";
-import {
-  contains,
-  formatCidr,
-  formatIpv4,
-  parseCidr,
-  parseIpv4,
-  subRange,
-  validRange,
-  type Ipv4Range,
-} from "./ipv4";
+import { contains, formatCidr, formatIpv4, parseIpv4, subRange, validRange, type Ipv4Range } from "./ipv4";
 
 const DEFAULT_VPC_CIDR = "10.40.0.0/16";
 // https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html
@@ -38,7 +29,7 @@ const FIRST_HOST = 10;
  */
 const FIRST_HOST_OF_A_SMALL_SUBNET = 4;
 
-export interface NamedMember {
+interface NamedMember {
   readonly name: string;
   readonly address: string | undefined;
 }
@@ -92,7 +83,7 @@ export function awsSubnets(aws: ParsedAws): AwsSubnet[] {
   }));
 }
 
-export interface PlacedMember extends NamedMember {
+interface PlacedMember extends NamedMember {
   readonly subnet: AwsSubnet;
   readonly range: Ipv4Range;
   readonly resolvedAddress: string;
@@ -108,21 +99,18 @@ export function placedMembers(definition: ParsedDefinition, aws: ParsedAws): Pla
     const inTurn = subnets[index % Math.max(1, subnets.length)];
     const subnet = subnets.find((candidate) => isInSubnet(member.address, candidate)) ?? inTurn;
     // The default subnets of a VPC that is too small are invalid.
-    const range = subnet === undefined ? undefined : parseCidr(subnet.cidr);
-    if (subnet === undefined || range?.ok !== true) return [];
+    if (subnet === undefined) return [];
 
-    const firstHost = isSmall(range.value) ? FIRST_HOST_OF_A_SMALL_SUBNET : FIRST_HOST;
-    const counted = range.value.first + firstHost + Math.floor(index / subnets.length);
-    return [
-      { ...member, subnet, range: range.value, resolvedAddress: member.address ?? formatIpv4(counted) },
-    ];
+    const range = validRange(subnet.cidr);
+    const firstHost = isSmall(range) ? FIRST_HOST_OF_A_SMALL_SUBNET : FIRST_HOST;
+    const counted = range.first + firstHost + Math.floor(index / subnets.length);
+    return [{ ...member, subnet, range, resolvedAddress: member.address ?? formatIpv4(counted) }];
   });
 }
 
 function isInSubnet(text: string | undefined, { cidr }: AwsSubnet): boolean {
-  const range = parseCidr(cidr);
   const address = parseIpv4(text ?? "");
-  return range.ok && address.ok && contains(range.value, address.value);
+  return address.ok && contains(validRange(cidr), address.value);
 }
 
 function isSmall({ prefixLength }: Ipv4Range): boolean {

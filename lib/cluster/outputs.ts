@@ -74,7 +74,7 @@ export type ClusterOutputs = Immutable<z.infer<typeof outputsSchema>>;
 export type MemberOutput = ClusterOutputs["members"][number];
 
 /** The AWS part of the Terraform output `etcd_cluster`: mostly resource IDs, known only after the deploy. */
-export interface AwsOutputs extends NonNullable<ClusterOutputs["aws"]> {
+interface AwsOutputs extends NonNullable<ClusterOutputs["aws"]> {
   /** Each member's AWS resources, by member name. */
   readonly members: ReadonlyMap<string, NonNullable<MemberOutput["aws"]>>;
 }

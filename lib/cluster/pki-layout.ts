@@ -1,6 +1,6 @@
 /** Paths of the certificates that `cdktf-etcd pki` manages, relative to the project. */
 import { UsageError } from "../common/errors";
-import type { Cluster } from "./cluster";
+import type { Cluster, TlsFiles } from "./cluster";
 
 /** Git-ignored folder in the project that holds the generated certificates and keys, in one subfolder per cluster. */
 export const PKI_ROOT = "pki";
@@ -12,10 +12,7 @@ export const MACHINE_TLS_FOLDER = "/etc/etcd/tls";
 export const OPERATOR = "operator";
 
 /** Paths of a PEM certificate and its key. */
-export interface KeyPairFiles {
-  readonly certFile: string;
-  readonly keyFile: string;
-}
+export type KeyPairFiles = Pick<TlsFiles, "certFile" | "keyFile">;
 
 /**
  * The three certificates issued to each member. `purpose` names the files, e.g. `server.crt`, and `plane` says whether

@@ -75,7 +75,7 @@ function adviceForText(schema: z.ZodType, path: Path, text: string): string | un
     text,
   );
   const issue = schemaIssues(schema, input).find((found) => placeOf(found.path) === placeOf(path));
-  return issue === undefined ? `write it in quotes: "${text}"` : issue.remedy;
+  return issue === undefined ? "write it in quotes" : issue.remedy;
 }
 
 const COLLECTIONS: Readonly<Record<string, string>> = {

@@ -1,7 +1,7 @@
 /** The intended differences between the targets. Everything else is the same for all of them. */
 import type { ClusterIdentity, Target } from "./cluster";
 
-export interface Traits {
+interface Traits {
   /** Where the cluster runs, as a phrase that follows its name in messages, e.g. "on AWS". */
   readonly location: string;
   /** Whether the members are processes on this machine, with loopback addresses and a local etcd binary. */

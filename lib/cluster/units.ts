@@ -1,4 +1,5 @@
 import { quote } from "../common/messages";
+import { DAY_MS } from "../common/time";
 
 /** The result of parsing: the value, or an error message with optional advice on how to fix the input. */
 export type Parsed<T> =
@@ -32,10 +33,7 @@ const ALMOST_A_SIZE_UNIT = /^([kmgt])i?b?$/i;
  * @returns bytes
  */
 export function parseSize(input: string | number): Parsed<number> {
-  if (typeof input === "number") {
-    return isCount(input) ? { ok: true, value: input } : mustBe(SIZE_FORM, input);
-  }
-  const [, digits, unit] = SIZE.exec(input) ?? [];
+  const [, digits, unit] = SIZE.exec(String(input)) ?? [];
   if (digits === undefined || unit === undefined) return mustBe(SIZE_FORM, input, SIZE_UNITS);
   if (!isSizeUnit(unit) && unit !== "") {
     const prefix = ALMOST_A_SIZE_UNIT.exec(unit)?.[1]?.toUpperCase();
@@ -68,20 +66,16 @@ const DURATION_PART = /(\d+(?:\.\d+)?)(ms|s|m|h)/g;
 const DURATION = new RegExp(`^(?:${DURATION_PART.source})+$`);
 
 /**
- * Parses a duration like `100ms` or `1h30m`, or a number of milliseconds. The syntax is that of Go
+ * Parses a duration like `100ms` or `1h30m`. Only 0 needs no unit. The syntax is that of Go
  * (https://pkg.go.dev/time#ParseDuration), limited to the units ms, s, m and h.
  *
  * @returns milliseconds
  */
 export function parseDuration(input: string | number): Parsed<number> {
-  if (typeof input === "number") {
-    return isCount(input)
-      ? { ok: true, value: input }
-      : mustBe(`${DURATION_FORM} or a whole number of milliseconds`, input);
-  }
-  if (input === "0") return { ok: true, value: 0 };
-  if (!DURATION.test(input)) return mustBe(DURATION_FORM, input, durationRemedy(input));
-  const ms = [...input.matchAll(DURATION_PART)].reduce(
+  const text = String(input);
+  if (text === "0") return { ok: true, value: 0 };
+  if (!DURATION.test(text)) return mustBe(DURATION_FORM, input, durationRemedy(text));
+  const ms = [...text.matchAll(DURATION_PART)].reduce(
     (sum, [, amount, unit]) => sum + Number(amount) * MS_PER_UNIT[unit as DurationUnit],
     0,
   );
@@ -92,7 +86,9 @@ export function parseDuration(input: string | number): Parsed<number> {
     : mustBe("a whole number of milliseconds", input);
 }
 
-const MS_PER_DAY = 24 * MS_PER_UNIT.h;
+/** Like {@link parseDuration}, but a whole number without a unit is in milliseconds. */
+export const parseMilliseconds = (input: string | number): Parsed<number> =>
+  typeof input === "number" && isCount(input) ? { ok: true, value: input } : parseDuration(input);
 
 export const DAYS_FORM = 'a duration like "30d" or "12h"';
 
@@ -100,13 +96,13 @@ export const DAYS_FORM = 'a duration like "30d" or "12h"';
 export function parseDays(input: string | number): Parsed<number> {
   // Days are not part of `parseDuration`, because etcd's own settings do not accept them.
   const days = /^(\d{1,5})d$/.exec(String(input))?.[1];
-  if (days !== undefined) return { ok: true, value: Number(days) * MS_PER_DAY };
+  if (days !== undefined) return { ok: true, value: Number(days) * DAY_MS };
   const parsed = parseDuration(input);
-  return parsed.ok ? parsed : mustBe(DAYS_FORM, input);
+  return parsed.ok ? parsed : mustBe(DAYS_FORM, input, "units are s, m, h and d");
 }
 
 export const formatDays = (ms: number): string =>
-  ms % MS_PER_DAY === 0 ? `${ms / MS_PER_DAY}d` : formatDuration(ms);
+  ms % DAY_MS === 0 ? `${ms / DAY_MS}d` : formatDuration(ms);
 
 /** Formats a duration in the syntax of Go and etcd, e.g. `1h30m`. */
 export function formatDuration(ms: number): string {

@@ -14,6 +14,7 @@ import {
   mustBe,
   parseDays,
   parseDuration,
+  parseMilliseconds,
   parseSize,
   refuse,
   SIZE_FORM,
@@ -62,16 +63,16 @@ export function integer({ min = 0, max }: Range = {}) {
 /** Returns a schema that parses a size like `8GiB` into bytes. */
 export const size = quantity(SIZE_FORM, /^\d+(\.\d+)? ?(B|KiB|MiB|GiB|TiB)?$/, parseSize, formatSize);
 
+const DURATION = /^(0|(\d+(\.\d+)?(ms|s|m|h))+)$/;
+
 /** Returns a schema that parses a duration like `1h30m` into milliseconds. */
-export const duration = quantity(
-  DURATION_FORM,
-  /^(0|(\d+(\.\d+)?(ms|s|m|h))+)$/,
-  parseDuration,
-  formatDuration,
-);
+export const duration = quantity(DURATION_FORM, DURATION, parseDuration, formatDuration, 0);
+
+/** Like {@link duration}, for settings that etcd takes as a number of milliseconds. They also accept that number. */
+export const milliseconds = quantity(DURATION_FORM, DURATION, parseMilliseconds, formatDuration);
 
 /** Returns a schema that parses a duration like `30d` or `12h` into milliseconds. */
-export const days = quantity(DAYS_FORM, /^(\d+d|(\d+(\.\d+)?(ms|s|m|h))+)$/, parseDays, formatDays);
+export const days = quantity(DAYS_FORM, /^(\d+d|(\d+(\.\d+)?(ms|s|m|h))+)$/, parseDays, formatDays, 0);
 
 export function oneOf<const V extends string>(values: readonly V[], allowed?: string): z.ZodType<V, V> {
   return z.literal(values, `must be ${allowed ?? joinOr(values.map((known) => `"${known}"`))}`);
@@ -103,7 +104,7 @@ export function listOf<V extends string>(item: z.ZodType<V, V>): z.ZodType<reado
 }
 
 /** The history that auto compaction keeps: a duration (mode periodic) or a number of revisions (mode revision). */
-export type CompactionRetention = { readonly durationMs: number } | { readonly revisions: number };
+type CompactionRetention = { readonly durationMs: number } | { readonly revisions: number };
 
 export function compactionRetention() {
   const allowed =
@@ -177,15 +178,24 @@ export const baseUrl = textAcceptedBy((text) => {
   return { ok: true, value: text };
 }, "an http or https URL").meta({ format: "uri", pattern: "^https?://" });
 
-/** Returns a schema factory for values with a unit, like `8GiB` or `5m`. The factory takes a minimum and a maximum. */
+/**
+ * Returns a schema factory for values with a unit, like `8GiB` or `5m`. The factory takes a minimum and a maximum.
+ *
+ * @param maxWithoutUnit the largest plain number that editors accept. @default - the maximum
+ */
 function quantity(
   form: string,
   pattern: RegExp,
   parse: (input: string | number) => Parsed<number>,
   format: (value: number) => string,
+  maxWithoutUnit?: number,
 ) {
   return ({ min = 0, max }: Range = {}): z.ZodType<number, string | number> => {
     const parseInRange = (input: string | number): Parsed<number> => {
+      // In many countries, 60.000ms is a minute.
+      if (/\.\d\d0(?!\d)/.test(String(input))) {
+        return refuse("is ambiguous", input, "remove the thousands separator, or the zeros after the point");
+      }
       const parsed = parse(input);
       if (!parsed.ok) return parsed;
       if (parsed.value < min) return mustBe(`at least ${format(min)}`, input);
@@ -194,7 +204,7 @@ function quantity(
     };
     // `pattern` only goes into the JSON Schema for editors. Validation uses `parse`, which has better error messages.
     const withUnit = z.string().meta({ pattern: pattern.source });
-    const plain = z.number().meta({ type: "integer", minimum: min, maximum: max });
+    const plain = z.number().meta({ type: "integer", minimum: min, maximum: maxWithoutUnit ?? max });
     return z.union([withUnit, plain], `must be ${form}`).transform(parsedBy(parseInRange));
   };
 }

@@ -22,14 +22,20 @@ const MAX_CHARACTERS = 256 * 1024;
 /** Maximum nesting depth of a definition's YAML, far more than a valid definition needs. */
 const MAX_DEPTH = 50;
 
+/** Maximum number of YAML tokens, enough for about 3,000 keys. The parser compares each key with all others. */
+const MAX_TOKENS = 25_000;
+
 /** Length at which the YAML parser's error messages are cut, because they can quote long parts of the file. */
 const MAX_MESSAGE_LENGTH = 160;
+
+/** Matches characters that look like a space or like nothing, but are text to YAML. Web pages indent with them. */
+const INVISIBLE = /[\u00a0\u2000-\u200b\u202f\u2060\ufeff]|^\u3000/;
 
 const WRONG_FILE = "is this the right file?";
 const MINIMAL_DEFINITION = "a minimal definition is: { name: my-cluster, target: local }";
 
 /** The parsed YAML of a definition, with a method that locates validation errors in the file. */
-export interface YamlSource {
+interface YamlSource {
   readonly value: unknown;
   /** Returns the validation error with its position in the YAML file added: file name, line and column. */
   place(issue: PlacedIssue): ValidationIssue;
@@ -40,7 +46,9 @@ export interface YamlSource {
  *
  * @throws {DefinitionError} with the first error of the parser, because later ones usually follow from it
  */
-export function readYaml(text: string, file: string): YamlSource {
+export function readYaml(source: string, file: string): YamlSource {
+  // A lone carriage return is a line break in YAML, but not to the parser.
+  const text = source.replace(/\r(?!\n)/g, "\n");
   const lines = new LineCounter();
   const at = (offset: number) => {
     const { line, col } = lines.linePos(offset);
@@ -55,9 +63,8 @@ export function readYaml(text: string, file: string): YamlSource {
     throw errorAt(0, message, WRONG_FILE);
   }
   for (const { index } of text.matchAll(/\n/g)) lines.addNewLine(index + 1);
-  // On a stack overflow, V8 can abort the process instead of throwing ("RegExpCompiler Allocation failed").
-  const tooDeep = offsetOfDeepNesting(text);
-  if (tooDeep !== undefined) throw errorAt(tooDeep, "nested too deeply", WRONG_FILE);
+  const excess = exceededLimit(text);
+  if (excess !== undefined) throw errorAt(excess.offset, excess.message, WRONG_FILE);
 
   const document = parseDocument(text, {
     prettyErrors: false,
@@ -67,6 +74,18 @@ export function readYaml(text: string, file: string): YamlSource {
     merge: true,
     stringKeys: true,
   });
+  visit(document, (_, node) => {
+    if (!isScalar(node) || node.type !== "PLAIN") return;
+    const [start, end] = node.range ?? [0, 0];
+    const invisible = INVISIBLE.exec(text.slice(start, end));
+    if (invisible !== null) {
+      const message = "contains a no-break space or another invisible character";
+      throw errorAt(start + invisible.index, message, "delete it, or replace it with a normal space");
+    }
+    // A number that would lose its spelling stays text. So the tag 1.10 is not 1.1, and the count 100.000 is not 100.
+    if (typeof node.value === "number" && String(node.value) !== node.source) node.value = node.source;
+  });
+
   const [first] = [...document.errors, ...document.warnings];
   // The parser's message for this tells a programmer which function to call.
   if (first?.code === "MULTIPLE_DOCS") throw errorAt(first.pos[0], "only one YAML document is allowed");
@@ -126,14 +145,16 @@ function offsetOfKey(document: Document, path: Path): number | undefined {
 }
 
 /**
- * Returns the character offset at which YAML text is first nested deeper than `MAX_DEPTH`, if any. Call it before
- * parsing, because such text could overflow the parser's stack.
+ * Returns where YAML text first exceeds `MAX_DEPTH` or `MAX_TOKENS`, if it does. Call it before parsing: on a stack
+ * overflow, V8 can abort the process instead of throwing ("RegExpCompiler Allocation failed").
  */
-function offsetOfDeepNesting(text: string): number | undefined {
+function exceededLimit(text: string): { offset: number; message: string } | undefined {
   const parser = new Parser();
+  let tokens = 0;
   for (const lexeme of new Lexer().lex(text)) {
     Array.from(parser.next(lexeme));
-    if (parser.stack.length > MAX_DEPTH) return parser.offset;
+    if (parser.stack.length > MAX_DEPTH) return { offset: parser.offset, message: "nested too deeply" };
+    if (++tokens > MAX_TOKENS) return { offset: parser.offset, message: "too many keys and values" };
   }
   return undefined;
 }

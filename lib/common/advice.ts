@@ -15,7 +15,7 @@ const ALL_OPTIONS = ["endpoints", ...CLUSTER_OPTIONS, "outputsFile", "via", ...L
 const CLIENT_COMMANDS = ["etcdctl", "defrag", "grant", "status", "verify"];
 
 /** The CLI options that select a cluster and say how to connect to it, e.g. `--cluster`, `--endpoints` and `--cert`. */
-export type ClusterSelector = { readonly [Name in (typeof ALL_OPTIONS)[number]]?: string | undefined };
+type ClusterSelector = { readonly [Name in (typeof ALL_OPTIONS)[number]]?: string | undefined };
 
 /**
  * Option overrides that make a command suggested in a message use the project's default client certificate

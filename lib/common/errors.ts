@@ -101,12 +101,17 @@ export function tryOrUndefined<T>(read: () => T): T | undefined {
   }
 }
 
+/** Maximum number of errors in the message of a {@link DefinitionError}, so that the first ones stay on the screen. */
+const MAX_SHOWN_ISSUES = 20;
+
 /**
  * Formats a cluster definition's validation errors, with advice on how to fix them. Errors from a file start with
  * `file:line:column`, so that editors and CI systems can link to them.
  */
-export function formatIssues(issues: readonly ValidationIssue[]): string {
-  return issues.map(formatIssue).join("\n");
+function formatIssues(issues: readonly ValidationIssue[]): string {
+  const lines = issues.slice(0, MAX_SHOWN_ISSUES).map(formatIssue);
+  if (issues.length > MAX_SHOWN_ISSUES) lines.push(`… and ${issues.length - MAX_SHOWN_ISSUES} more`);
+  return lines.join("\n");
 }
 
 function formatIssue(issue: ValidationIssue): string {

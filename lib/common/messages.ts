@@ -21,9 +21,11 @@ function joinWith(conjunction: string, words: readonly string[]): string {
   return [...words.slice(0, -2), words.slice(-2).join(` ${conjunction} `)].join(", ");
 }
 
-/** Formats a count with its noun: `1 member`, `2 members`. */
+/** Formats a count with its noun: `1 member`, `1,200 keys`. */
 export function counted(count: number, noun: string): string {
-  return count === 1 ? `1 ${noun}` : `${count} ${noun}s`;
+  // `toLocaleString` would first load its locales, which is slow.
+  const digits = String(count).replace(/\B(?=(\d{3})+$)/g, ",");
+  return count === 1 ? `1 ${noun}` : `${digits} ${noun}s`;
 }
 
 const byteUnits = ["B", "kB", "MB", "GB", "TB", "PB", "EB"] as const;
@@ -41,15 +43,7 @@ export function humanizeBytes(bytes: number): string {
   }
 
   const value = Math.floor((bytes / 1000 ** exponent) * 10 + 0.5) / 10;
-  const rounded = value < 10 ? value.toFixed(1) : roundHalfToEven(value);
-  return `${rounded} ${byteUnits[exponent]}`;
-}
-
-/** Rounds to the nearest integer, with ties to even (2.5 becomes 2), like Go's `%.0f` and unlike `toFixed(0)`. */
-function roundHalfToEven(value: number): number {
-  const floor = Math.floor(value);
-  const isHalf = value - floor === 0.5;
-  return isHalf ? floor + (floor % 2) : Math.round(value);
+  return `${value.toFixed(value < 10 ? 1 : 0)} ${byteUnits[exponent]}`;
 }
 
 /** Returns a short reason for an error: a system error's description (`permission denied`), or else its message. */

@@ -21,8 +21,16 @@ export async function pollUntil(
   while (!(await condition(performance.now() - began))) {
     // The deadline is tested after the condition, so that a success during the last pause is not reported as a timeout.
     if (performance.now() - began >= timeoutMs) return false;
-    await sleep(intervalMs, undefined, signal && { signal }).catch(() => undefined);
+    await pause(intervalMs, signal);
     signal?.throwIfAborted();
   }
   return true;
+}
+
+/** Waits until the time is up or the signal is aborted. @returns false if it was aborted */
+export async function pause(ms: number, signal: AbortSignal | undefined): Promise<boolean> {
+  if (ms > 0) {
+    await sleep(ms, undefined, { signal }).catch(() => undefined);
+  }
+  return signal?.aborted !== true;
 }

@@ -39,8 +39,7 @@ export function printStyled(text: string): void {
 
 /** Prints data to stdout: unchanged to a pipe or file, and with control characters escaped on a terminal. */
 export function printData(data: string): void {
-  const isTerminal = (process.stdout.isTTY as boolean | undefined) === true;
-  process.stdout.write(isTerminal ? escapeText(data) : data);
+  process.stdout.write(process.stdout.isTTY ? escapeText(data) : data);
 }
 
 /** Lets a long-running task report its progress and be interrupted. */

@@ -3,7 +3,7 @@ import { unescape } from "node:querystring";
 import { ExternalError } from "./errors";
 
 /** An HTTP proxy. */
-export interface Proxy {
+interface Proxy {
   /** URL of the proxy, without user name and password. */
   readonly url: URL;
   /** The header with the proxy's user name and password, if it has any. */

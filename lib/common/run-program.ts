@@ -18,7 +18,7 @@ export interface ProgramResult {
   readonly failure: string | undefined;
 }
 
-export interface RunOptions {
+interface RunOptions {
   readonly cwd?: string;
   /** The program's complete environment; nothing is inherited if this is set. @default - this process's environment */
   readonly env?: NodeJS.ProcessEnv;

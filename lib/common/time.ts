@@ -6,11 +6,12 @@ export const DAY_MS = 24 * 60 * 60 * 1000;
 /** Formats the day in UTC: `2026-11-24`. */
 export const formatDay = (date: Date): string => date.toISOString().slice(0, 10);
 
-/** Formats a time to the minute: `2026-11-24 02:31 UTC`. */
-export const formatTime = (date: Date): string => `${date.toISOString().slice(0, 16).replace("T", " ")} UTC`;
+/** Formats a date or an ISO time as `2026-11-24 02:31:00 UTC`, which `--at` accepts. */
+export const formatTime = (time: Date | string): string =>
+  `${new Date(time).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 
 const durationUnits = [
-  { name: "d", ms: 86_400_000 },
+  { name: "d", ms: DAY_MS },
   { name: "h", ms: 3_600_000 },
   { name: "min", ms: 60_000 },
   { name: "s", ms: 1000 },

@@ -1,5 +1,5 @@
 /** Endpoints of a deployed cluster, and what `verify` expects of its members. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { memberUsers } from "../changes/member-users";
 import type { Cluster, Target, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
@@ -9,7 +9,7 @@ import { quotedCommand } from "../common/advice";
 import { clientFiles, readTlsFiles } from "../project/credentials";
 import { definitionOf } from "../project/definition-file";
 import type { ClusterExpectation, TlsOptions } from "../verification";
-import { isPemFile, readPemFile } from "../x509/files";
+import { isPemFile, readPem, readPemFile } from "../x509/files";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
 
@@ -105,5 +105,5 @@ function readClusterTls(options: EndpointOptions, outputs: ClusterOutputs): TlsO
   const tls = readTlsFiles(options, { files: { cacert: caFile, cert: certFile, key: keyFile } });
   const { clientCa, peerCa } = pkiLayout(outputs);
   const hasPeerCa = outputs.tls?.caFile === clientCa.certFile && existsSync(peerCa.certFile);
-  return tls && hasPeerCa ? { ...tls, peerCa: readFileSync(peerCa.certFile) } : tls;
+  return tls && hasPeerCa ? { ...tls, peerCa: readPem(peerCa.certFile) } : tls;
 }

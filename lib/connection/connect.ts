@@ -1,10 +1,4 @@
-import {
-  ClusterClient,
-  EndpointProblem,
-  isTimeout,
-  type ClusterClientOptions,
-  type ProblemKind,
-} from "../client";
+import { ClusterClient, EndpointProblem, isTimeout, restate, type ClusterClientOptions } from "../client";
 import { TARGETS } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { TRAITS } from "../cluster/traits";
@@ -125,26 +119,24 @@ export async function explainFailure(
   if (!(error instanceof EndpointProblem)) return error;
 
   const { tls, user, expectation } = connection;
-  const explained = (kind: ProblemKind, message: string, remedy: string): EndpointProblem =>
-    new EndpointProblem(kind, message, { remedy, detail: error.detail, cause: error });
 
   // A tunnel that leads nowhere closes connections, like a member with the other scheme.
   if (error.kind === "speaks-plain-text" || error.kind === "speaks-tls") {
     const [tunnel] = clientUrls(connection).flatMap((url) => connection.tunnelFailure?.(url) ?? []);
-    if (tunnel !== undefined) return explained(tunnel.kind ?? "unreachable", tunnel.message, tunnel.remedy);
+    if (tunnel !== undefined) return restate(error, tunnel.kind ?? "unreachable", tunnel.message, tunnel);
   }
   if (isTimeout(error.kind)) {
     const failures = clientUrls(connection).map((url) => connection.tunnelFailure?.(url, error));
     const silent = failures.find((failure) => failure?.kind === error.kind);
-    if (silent !== undefined) return explained(error.kind, error.message, silent.remedy);
+    if (silent !== undefined) return restate(error, error.kind, error.message, silent);
   }
   if (error.kind === "refused" && expectation?.startRemedy !== undefined) {
-    return explained(error.kind, error.message, expectation.startRemedy("MEMBER"));
+    return restate(error, error.kind, error.message, { remedy: expectation.startRemedy("MEMBER") });
   }
   // Without `user`, the problem is that the certificate's user does not exist.
   if (error.kind === "permission-denied" || (error.kind === "wrong-password" && user === undefined)) {
     const { message, remedy } = explainDenied(options, { tls, user: user?.name });
-    return explained(error.kind, message, remedy);
+    return restate(error, error.kind, message, { remedy });
   }
   return GUESSED.test(error.kind) ? withDiagnosis(error, connection) : error;
 }

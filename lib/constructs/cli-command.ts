@@ -33,9 +33,7 @@ export function cliCommand(
     type: "local-exec",
     command: escapeTemplate(words.join(" ")),
     workingDir: projectFolder(scope),
-    ...(variables.length === 0
-      ? {}
-      : { environment: Object.fromEntries(variables) as Record<string, string> }),
+    environment: Object.fromEntries(variables) as Record<string, string>,
   };
 }
 

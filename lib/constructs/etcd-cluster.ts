@@ -300,10 +300,7 @@ export class EtcdCluster extends Construct {
     deployed.addParallelReplacementCheck(instances);
     deployed.addKnownTagsCheck(instances);
 
-    addCertificateCheck(this, this.cluster, {
-      members: this.instances,
-      deployedCaDigests: deployed.caDigests(),
-    });
+    addCertificateCheck(this, this.cluster, this.instances, deployed.caDigests());
     new InstanceChecks(this, "instances", this.cluster, this.instances, deployed);
   }
 

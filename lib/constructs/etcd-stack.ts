@@ -153,14 +153,9 @@ function addStateBackend(stack: TerraformStack, cluster: Cluster): void {
     return;
   }
 
-  const { bucket, key, region, kmsKeyId } = state;
-  const backend = new S3Backend(stack, {
-    bucket,
-    key,
-    region,
-    encrypt: true,
-    ...(kmsKeyId === undefined ? {} : { kmsKeyId }),
-  });
+  const { kmsKeyId, ...location } = state;
+  const encryption = { encrypt: true, ...(kmsKeyId === undefined ? {} : { kmsKeyId }) };
+  const backend = new S3Backend(stack, { ...location, ...encryption });
   // CDKTF 0.21 does not support this argument.
   // https://developer.hashicorp.com/terraform/language/backend/s3#state-locking
   backend.addOverride("use_lockfile", true);

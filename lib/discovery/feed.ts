@@ -86,7 +86,7 @@ export class Feed {
     });
     // The watch starts one revision early, because a member reports no progress while a watch waits for its first
     // revision (`progressIfSync` in etcd's server/storage/mvcc/watchable_store.go).
-    this.watch.create({ ...this.table.range, watchId: 1, startRevision: this.table.revision });
+    this.watch.create({ ...this.table.range, startRevision: this.table.revision });
     if (signal.aborted) this.close();
   }
 

@@ -1,6 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { prefixRange, type KeyRange, type KeyValue, type WatchEvent } from "../client";
+import { isDeeperThan, tryParseJson } from "../common/parse-json";
 import { checkName, type Layout } from "./layouts";
 
 /** Selects the services to discover: one by its name, or all with `{ all: true }`. */
@@ -149,12 +150,8 @@ export class InstanceTable {
       return invalid(`the key is not ${prefix}SERVICE/INSTANCE`);
     }
 
-    let fields: Record<string, unknown> | null;
-    try {
-      fields = JSON.parse(value.toString()) as typeof fields;
-    } catch {
-      return invalid("the value is not JSON");
-    }
+    const fields = tryParseJson(value.toString()) as Record<string, unknown> | null | undefined;
+    if (fields === undefined) return invalid("the value is not JSON");
 
     const endpoint = fields?.[endpointField];
     if (typeof endpoint !== "string" || endpoint === "") return invalid(`the value has no ${endpointField}`);
@@ -171,11 +168,6 @@ export class InstanceTable {
  * levels.
  */
 const MAX_LEVELS = 100;
-
-function isDeeperThan(levels: number, value: unknown): boolean {
-  if (typeof value !== "object" || value === null) return false;
-  return levels === 0 || Object.values(value).some((child) => isDeeperThan(levels - 1, child));
-}
 
 export function byRevision(a: { modRevision: bigint }, b: { modRevision: bigint }): number {
   return Number(a.modRevision - b.modRevision);

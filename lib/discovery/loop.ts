@@ -1,5 +1,6 @@
-import { isAboutUser, pause, settle, untilAborted, type EndpointProblem } from "../client";
+import { isAboutUser, settle, untilAborted, type EndpointProblem } from "../client";
 import { ExternalError } from "../common/errors";
+import { pause } from "../common/poll";
 
 /** Options that limit how long `ready()` waits. Giving up does not stop the service registration or discovery. */
 export interface ReadyOptions {

@@ -1,7 +1,8 @@
 import { EventEmitter } from "node:events";
-import { EndpointProblem, keyValueOf, pause } from "../client";
+import { EndpointProblem, keyValueOf } from "../client";
 import type { CallOptions, KeyValue, MemberClient, MemberRequest } from "../client";
 import { ExternalError } from "../common/errors";
+import { pause } from "../common/poll";
 import type { RegistryContext } from "./context";
 import { emitSafely, Loop, type ReadyOptions } from "./loop";
 import { checkOptions, type RegisterOptions } from "./register-options";

@@ -6,7 +6,8 @@ import type { ConnectionOptions } from "../connection/connect";
 import { definitionOf } from "../project/definition-file";
 import { deployedOn, targetOf } from "../targets";
 import type { VerifyOptions } from "../verification";
-import type { MachineReports } from "../verification/options";
+import { once } from "../verification/checked-member";
+import type { BackupReport, MachineReports } from "../verification/options";
 
 /** Time limit for reading the backups, so that a hung network share cannot block `verify`. */
 const TIMEOUT_MS = 60_000;
@@ -27,7 +28,7 @@ export function backupsToVerify(
   const onlyMachines = (options.afterChange ?? options.afterDeploy) === true;
   if (onlyMachines && !TRAITS[target].inspectsMachines) return undefined;
 
-  const read: VerifyOptions["backups"] = async () => {
+  return once(async (): Promise<BackupReport | MachineReports | undefined> => {
     const folder = (await deployedOn(target)).backupFolder?.(name);
     if (folder !== undefined && !existsSync(folder)) {
       return { location: folder, isHourly: false, problems: [] };
@@ -52,8 +53,5 @@ export function backupsToVerify(
     });
     // The disks are checked even if the backups cannot be read.
     return untilAborted(reading, signal).catch((backupError: unknown) => ({ machines, backupError }));
-  };
-
-  let report: ReturnType<typeof read> | undefined;
-  return () => (report ??= read());
+  });
 }

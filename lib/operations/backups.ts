@@ -1,50 +1,27 @@
-/** The commands `backup` and `restore`. */
-import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
+/** The command `backup`, and the access to the backups that `restore` shares with it. */
+import { existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Operator } from "../backups/authentication";
-import { backupName, type Backup, type BackupStore, type Restore } from "../backups/backup";
+import { backupName, type Backup, type BackupStore } from "../backups/backup";
 import { checksumState } from "../backups/checksum";
 import { drill } from "../backups/drill";
-import { dryRunRestore, restore as restoreMembers } from "../backups/restore";
-import type { RestoreRequest } from "../backups/restore-source";
-import type { RestoreContext } from "../backups/review";
-import {
-  formatCount,
-  oldestFirst,
-  parseBackupTime,
-  selectBackup,
-  sourceOf,
-  type BackupQuery,
-} from "../backups/select";
+import { oldestFirst, parseBackupTime, selectBackup, type BackupQuery } from "../backups/select";
 import { DamagedSnapshotError, withTemporaryFolder } from "../backups/snapshot-file";
 import { fetchSnapshot, savedMessage, sourceMembers, takeBackup, type BackupContext } from "../backups/take";
-import { checkChecksums } from "../binaries/release-tarball";
-import { refuseBlocked } from "../changes/blocked";
-import { findLeader } from "../changes/stop-all";
-import { requireAllMembers } from "../changes/unreachable";
-import { commonNameOf, type ClusterClient } from "../client";
+import type { ClusterClient } from "../client";
 import type { Cluster } from "../cluster/cluster";
-import { OPERATOR } from "../cluster/pki-layout";
-import { labelOf, TRAITS } from "../cluster/traits";
+import { TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { withHeartbeat, type StepProgress } from "../common/heartbeat";
-import { explainSystemError, joinAnd, quoteForShell } from "../common/messages";
+import { counted, explainSystemError, joinAnd } from "../common/messages";
 import { flushLargeFile } from "../common/replace-file";
 import { humanizeDuration } from "../common/time";
-import { clientUrls, withEndpoints, withMembers, type ConnectionOptions } from "../connection/connect";
-import { grantRootToOperator } from "../connection/denied";
-import { ensureCertificates } from "../project/certificates";
+import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { explicitDefinition, loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
-import type { Deployment, OpenOptions } from "../targets/target";
-import { restoredUsers } from "./auth/restored-users";
-import { afterMove } from "./next-steps";
-import { openOptions, type ClusterOptions } from "./options";
-import { trackChanges, type OnChange } from "./track-changes";
-import type { UpIo, UpResult } from "./up";
-import { DEFAULT_WAIT_MS, verifyCluster } from "./verify";
+import type { OpenOptions } from "../targets/target";
+import { openOptions } from "./options";
 
 export interface BackupOptions extends Pick<
   ConnectionOptions,
@@ -69,43 +46,14 @@ interface DrillOptions extends BackupOptions {
   readonly withoutPackage?: boolean;
 }
 
-export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "lock"> {
-  /**
-   * What to restore: the name of a backup, or the paths of snapshot files. Of several files, the one with the highest
-   * revision is restored; in a tie, the last one.
-   * @default - the latest backup, but none within 24 hours of the last restore
-   */
-  readonly from?: string | readonly string[] | undefined;
-  /**
-   * Also restore the users, roles and passwords of the backup.
-   * @default - only if authentication is off, the quorum is lost, or the cluster has had no users of its own
-   */
-  readonly withUsers?: boolean | undefined;
-  /**
-   * Restore from scratch, even if an earlier restore of the same backup is half done or finished.
-   * @default false
-   */
-  readonly startOver?: boolean | undefined;
-  /**
-   * Do not back up the current data before the restore. The members' old data directories are still kept.
-   * @default false
-   */
-  readonly withoutUndo?: boolean | undefined;
-  /**
-   * How long to wait for the restored members.
-   * @default - 10m (2m for a local cluster), plus 2m per GB of data
-   */
-  readonly timeout?: string | undefined;
-}
-
-function backupOpenOptions({ target }: Cluster, options: BackupOptions, io: Io): OpenOptions {
+export function backupOpenOptions({ target }: Cluster, options: BackupOptions, io: Io): OpenOptions {
   if (options.machine !== undefined && !TRAITS[target].hasBackupsPerMachine) {
     throw new UsageError("--machine is only for the target ssh", { remedy: "omit --machine" });
   }
   return openOptions(options, io, TRAITS[target].restoreTimeoutMs);
 }
 
-function throwAccessError(error: unknown): never {
+export function throwAccessError(error: unknown): never {
   throw explainSystemError("cannot access the backups", error);
 }
 
@@ -124,12 +72,12 @@ async function withStore<T>(
  * Returns the options with which a backup or restore connects to etcd. They override ETCDCTL_ENDPOINTS, which could
  * point to a different cluster.
  */
-function connectionTo(options: BackupOptions): ConnectionOptions {
+export function connectionTo(options: BackupOptions): ConnectionOptions {
   const { user, via, cert, key, callTimeout } = options;
   return { ...explicitDefinition(options), user, via, cert, key, callTimeout };
 }
 
-function withContext<T>(
+export function withContext<T>(
   cluster: Cluster,
   store: BackupStore,
   options: DrillOptions,
@@ -149,31 +97,7 @@ function withContext<T>(
   );
 }
 
-function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
-  const { user, cert } = options;
-  const login = user ?? (tls === undefined ? process.env["ETCDCTL_USER"] || undefined : undefined);
-  const file = cert ?? tls?.operator.certFile ?? "";
-  const commonName = existsSync(file) ? commonNameOf({ cert: readFileSync(file) }) : tls && OPERATOR;
-  return {
-    name: login?.split(":")[0] ?? commonName,
-    hasPassword: login !== undefined,
-    grantRoot: (users) => (tls?.pkiFolder === undefined ? [] : grantRootToOperator(users.includes(OPERATOR))),
-  };
-}
-
-/** Returns the options of this run that a suggested `restore` needs as well, as words for a shell. */
-function optionsToRepeat(options: RestoreOptions): Pick<RestoreContext, "loginOptions" | "otherOptions"> {
-  const { machine, user, cert, key, callTimeout, timeout } = options;
-  const wordsOf = (values: Record<string, string | undefined>): string[] =>
-    Object.entries(values).flatMap(([name, value]) => (value ? [`--${name}`, quoteForShell(value)] : []));
-
-  // The password follows the colon.
-  const loginOptions = wordsOf({ user: user?.split(":")[0], cert, key });
-  const others = wordsOf({ machine, "call-timeout": callTimeout, timeout });
-  return { loginOptions, otherOptions: [...loginOptions, ...others] };
-}
-
-function queryOf({ name, at }: BackupOptions): BackupQuery {
+export function queryOf({ name, at }: BackupOptions): BackupQuery {
   if (name !== undefined && at !== undefined) {
     throw new UsageError("--at cannot be combined with the name of a backup");
   }
@@ -305,108 +229,8 @@ export async function drillBackup(
       );
 
       const { revision, keys } = await drill(await fetchSnapshot(selected, context), context);
-      io.onLine(`drill passed: revision ${revision}, ${formatCount(keys, "key")}`);
+      io.onLine(`drill passed: revision ${revision}, ${counted(keys, "key")}`);
       return { time: selected.time, revision, keys };
     }),
   );
-}
-
-export interface RestoreResult extends Restore, Pick<UpResult, "verification" | "nextSteps"> {}
-
-/**
- * Restores all members from a backup, or continues an interrupted restore, and then verifies the cluster. The members'
- * old data directories are kept.
- *
- * @returns details of the restore. `verification` is missing if the restored cluster denies the caller access.
- * @throws {UsageError} if the backup does not exist, does not fit the cluster or is already restored, if none is named
- * within 24 hours of the last restore, or if the user declines the confirmation prompt
- * @throws {ExternalError} if the cluster is locked, or a step fails
- */
-export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResult> {
-  return withRestore("change", options, io, async (request, last, context) => {
-    const { cluster, savedMembers } = context;
-    const record = await restoreMembers(request, last, context);
-    const nextSteps = savedMembers === undefined ? [] : afterMove(cluster, savedMembers);
-
-    // The verification shows its own progress.
-    context.onStep?.();
-    io.onLine("verifying the cluster");
-    const checks = { ...connectionTo(options), afterChange: true, waitMs: DEFAULT_WAIT_MS };
-    const verification = await verifyCluster(checks, io);
-
-    const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};
-    const denied = results.find(({ permanent }) => permanent);
-    if (denied === undefined) return { ...record, nextSteps, verification };
-    io.onLine(`warning: cluster ${labelOf(cluster)} is not verified: ${denied.reason}`);
-    return { ...record, nextSteps };
-  });
-}
-
-/**
- * Does a dry run of {@link restore}: tests the backup without changing any member. For an SSH cluster, it also checks
- * the machines and downloads etcd for them.
- *
- * @throws {UsageError | ExternalError} if a check fails
- */
-export function rehearseRestore(options: RestoreOptions, io: Io): Promise<void> {
-  // An etcd installation that cdktf-etcd does not manage is a warning here, but an error in a real restore.
-  return withRestore("read", options, io, dryRunRestore);
-}
-
-async function withRestore<T>(
-  mode: "read" | "change",
-  { from = [], startOver, withUsers, withoutUndo, ...options }: RestoreOptions,
-  io: Io,
-  work: (request: RestoreRequest, last: Restore | undefined, context: RestoreContext) => Promise<T>,
-): Promise<T> {
-  const [first, ...others] = [from].flat();
-  const source = first === undefined ? queryOf(options) : sourceOf([first, ...others] as const);
-  const request = { ...source, startOver };
-  const dryRun = mode === "read";
-  const cluster = await loadCluster(options);
-  const open = backupOpenOptions(cluster, options, io);
-
-  const leader = (): Promise<string | undefined> =>
-    withEndpoints(connectionTo(options), io.signal, (connection) =>
-      findLeader(clientUrls(connection), connection),
-    ).catch(() => undefined);
-
-  const run = async (deployment: Deployment, onChange: OnChange, io: Io): Promise<T> => {
-    requireAllMembers("run this command again to restore the others", deployment.unreachable);
-    const store = deployment.backups();
-    await checkChecksums(cluster.etcd);
-    await deployment.preflight(dryRun);
-    // This comes second, because the preflight has more exact advice for some causes, such as a closed folder.
-    refuseBlocked(deployment.blocked);
-
-    onChange("cluster");
-    await ensureCertificates(cluster, { ...options, dryRun }, io);
-    const last = await deployment.readRestore();
-    return withContext(cluster, store, options, io, (context) =>
-      work(request, last, {
-        ...context,
-        cluster,
-        withUsers,
-        withoutUndo,
-        ...optionsToRepeat(options),
-        savedMembers: deployment.savedMembers,
-        machines: deployment.restoreMachines(leader),
-        timeoutMs: open.timeoutMs,
-        isTimeoutGiven: open.isTimeoutGiven,
-        operator: () => operatorOf(cluster, options),
-        users: restoredUsers(cluster, context),
-        confirm: () => io.ask(`To restore ${labelOf(cluster)}, type the cluster's name:`, cluster.name),
-      }),
-    );
-  };
-
-  const target = await targetOf(cluster);
-  // A restore stops all members in any case.
-  return trackChanges((onChange) =>
-    withHeartbeat(io, (progress) =>
-      target.open(mode, { ...open, allowDowntime: true }, progress, (deployment) =>
-        run(deployment, onChange, progress),
-      ),
-    ),
-  ).catch(throwAccessError);
 }

@@ -8,6 +8,7 @@ import * as backups from "./backups";
 import * as defragmenting from "./defrag";
 import * as stopping from "./down";
 import * as maintenance from "./maintain";
+import * as restoring from "./restore";
 import * as deploying from "./up";
 
 /**
@@ -24,13 +25,14 @@ export const defrag = operation(defragmenting.defrag);
 export const maintain = operation(maintenance.maintain);
 export const backup = operation(backups.backup);
 export const listBackups = operation(backups.listBackups);
-export const restore = operation(backups.restore);
+export const restore = operation(restoring.restore);
 
 export type { RollOptions, UpIo, UpOptions, UpResult } from "./up";
 export type { DownOptions, DownResult } from "./down";
 export type { DefragOptions } from "./defrag";
 export type { MaintainIo, MaintainOptions, MaintenanceTask } from "./maintain";
-export type { BackupOptions, RestoreOptions, RestoreResult, TakeOptions } from "./backups";
+export type { BackupOptions, TakeOptions } from "./backups";
+export type { RestoreOptions, RestoreResult } from "./restore";
 export type { Verification } from "./verify";
 
 export { backupName, type Backup, type BackupKind, type Restore } from "../backups/backup";

@@ -10,6 +10,7 @@ import { DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { tryOrUndefined, UsageError } from "../common/errors";
 import { explainSystemError, quoteForShell, singleQuoted } from "../common/messages";
 import { packageManifest, packageRoot } from "../common/package-root";
+import { readInputText } from "../common/read-input";
 import { definitionFile } from "../project/definition-file";
 import { renderTemplate } from "../rendering/template";
 
@@ -36,7 +37,7 @@ const NODE_PTY = "@cdktf/node-pty-prebuilt-multiarch";
 /** Name of a small npm package that makes an interrupted `cdktf deploy` wait for Terraform to exit. */
 const SHIM = "wait-for-terraform";
 
-export interface NewProject {
+interface NewProject {
   readonly written: readonly string[];
   /** Recommended ignore patterns, such as `pki/`, that are missing from the project's existing .gitignore. */
   readonly notIgnored: readonly string[];
@@ -115,7 +116,7 @@ const exists = (file: string): boolean => tryOrUndefined(() => lstatSync(file)) 
 
 /** Returns a file's text, or "" if it cannot be read or is a symlink. This matches how Git reads .gitignore. */
 const textOf = (file: string): string =>
-  tryOrUndefined(() => (lstatSync(file).isFile() ? readFileSync(file, "utf8") : "")) ?? "";
+  tryOrUndefined(() => (lstatSync(file).isFile() ? readInputText(file) : "")) ?? "";
 
 function refuseDifferent(file: string, isOurs: (text: string) => boolean): void {
   if (exists(file) && !isOurs(textOf(file))) {

@@ -3,7 +3,6 @@
  */
 import { stringify } from "yaml";
 import { refuseDuringRestore } from "../backups/restore-record";
-import { formatCount, formatTime } from "../backups/select";
 import { findNewerPatch, type Patch } from "../binaries/newer-patch";
 import { votersOf } from "../changes/cluster-state";
 import { defragment } from "../changes/defragment";
@@ -17,7 +16,7 @@ import { commandFor, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, type Diagnostic } from "../common/errors";
 import { withHeartbeat } from "../common/heartbeat";
 import { counted, explainSystemError, humanizeBytes, joinAnd, oneLine } from "../common/messages";
-import { formatDay } from "../common/time";
+import { formatDay, formatTime } from "../common/time";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { deployedOutputs } from "../connection/deployed";
 import { dueForManualRenewal, dueLeaves } from "../pki/due";
@@ -224,7 +223,7 @@ async function drillLatestBackup(options: Options, io: Io): Promise<Result> {
     drillBackup({ ...options, withoutPackage: true }, { ...progress, onLine: () => undefined }),
   );
   return {
-    summary: `restored the backup of ${formatTime(time)}: revision ${revision}, ${formatCount(keys, "key")}`,
+    summary: `restored the backup of ${formatTime(time)}: revision ${revision}, ${counted(keys, "key")}`,
   };
 }
 

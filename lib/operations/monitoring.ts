@@ -19,7 +19,7 @@ export interface MonitoringOptions extends DefinitionOptions {
   readonly runbookUrl?: string | undefined;
 }
 
-export interface Monitoring {
+interface Monitoring {
   readonly cluster: MonitoredCluster;
   /** The `verify` command line for this cluster. */
   readonly verifyCommand: string;

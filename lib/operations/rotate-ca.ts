@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { refuseBlocked, requireUnblocked } from "../changes/blocked";
 import { downtimeError } from "../changes/guards";
 import { requireAllMembers } from "../changes/unreachable";
-import { failureTolerance, type Cluster } from "../cluster/cluster";
+import { failureTolerance } from "../cluster/cluster";
 import { labelOf, TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
@@ -19,7 +19,7 @@ import { change, planChange } from "./sequence";
 import { verifyChanges, withCluster, type UpIo, type UpOptions } from "./up";
 import type { Verification } from "./verify";
 
-export interface RotationResult {
+interface RotationResult {
   readonly step: 1 | 2 | 3;
   /** Result of the health checks after this CA rotation step. If the cluster is unhealthy, the step must be rerun. */
   readonly verification: Verification | undefined;
@@ -38,7 +38,10 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
   const cluster = await loadForPki(options, io.onLine);
   const pki = planPki(cluster);
   const isExpired = hasExpiredCa(pki);
-  await requireDeployed(cluster, isExpired ? pki.layout.folder : undefined);
+  const moveFirst = isExpired
+    ? [`a CA has expired, so move ${pki.layout.folder} away before you deploy`]
+    : [];
+  await requireOutput(cluster, (await targetOf(cluster)).state, ...moveFirst);
   if (isExpired && options.allowDowntime !== true) {
     throw new UsageError("a CA has expired, so all members have to restart at once", {
       remedy: `to accept this, run ${quotedCommand(rotateCommand(true))}`,
@@ -49,8 +52,7 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
   let isQuiet = false;
   const quietIo = { ...io, onLine: (line: string) => isQuiet || io.onLine(line) };
   return withCluster(cluster, { ...options, command: "up", restart: [] }, quietIo, (context) => {
-    const { deployment, onChange } = context;
-    requireAllMembers("run this command again", deployment.unreachable);
+    requireAllMembers("run this command again", context.deployment.unreachable);
     // The guard of the deploy would refuse only after the files are written.
     if (traits.asks && options.allowDowntime !== true && failureTolerance(cluster.members.length) === 0) {
       throw downtimeError(
@@ -68,12 +70,11 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
     // A leaked key is most dangerous without authentication, so its absence must not hold up the next step.
     const deploy = async () =>
       verifyChanges(await change(context), { ...options, toleratesOpenAccess: true }, io);
-    return rotate(pki, isExpired, { cluster, deployment, onChange, hasPendingMembers, deploy }, options, io);
+    return rotate(pki, isExpired, { ...context, hasPendingMembers, deploy }, options, io);
   });
 }
 
-interface LockedCluster extends Pick<ChangeContext, "deployment" | "onChange"> {
-  readonly cluster: Cluster;
+interface LockedCluster extends ChangeContext {
   /**
    * Whether any member still needs a change, such as a restart, according to a dry run of `up`. Throws if `up` would
    * refuse to run.
@@ -174,11 +175,4 @@ function stepTexts({ layout: { folder, clientCa } }: Pki, label: string, again: 
         `and their new certificates and keys from ${folder}/clients, and restart them`,
     },
   };
-}
-
-async function requireDeployed(cluster: Cluster, expiredFolder?: string): Promise<void> {
-  const { state } = await targetOf(cluster);
-  const moveFirst =
-    expiredFolder === undefined ? [] : [`a CA has expired, so move ${expiredFolder} away before you deploy`];
-  await requireOutput(cluster, state, ...moveFirst);
 }

@@ -81,7 +81,4 @@ function takeOverSignals(listener: (name: NodeJS.Signals) => void): () => void {
  *
  * @see https://pubs.opengroup.org/onlinepubs/9799919799/basedefs/V1_chap11.html#tag_11_01_09
  */
-const hasTerminal = (): boolean =>
-  [process.stdin, process.stdout, process.stderr].some(
-    ({ isTTY }) => (isTTY as boolean | undefined) === true,
-  );
+const hasTerminal = (): boolean => [process.stdin, process.stdout, process.stderr].some(({ isTTY }) => isTTY);

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { isAboutUser } from "../client";
-import { clientUrls, explainFailure, withEndpoints, type ConnectionOptions } from "../connection/connect";
+import { clientOptions, explainFailure, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import {
   ServiceRegistry,
   type Change,
@@ -23,9 +23,7 @@ export function withRegistry<T>(
   use: (registry: ServiceRegistry) => Promise<T>,
 ): Promise<T> {
   return withEndpoints(options, signal, async (connection) => {
-    const { tls, user, connectTo, callTimeoutMs } = connection;
-    const endpoints = clientUrls(connection);
-    const registry = new ServiceRegistry({ endpoints, tls, user, connectTo, layout, callTimeoutMs });
+    const registry = new ServiceRegistry({ ...clientOptions(connection), layout });
     try {
       return await use(registry);
     } catch (error) {

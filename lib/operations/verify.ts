@@ -260,7 +260,6 @@ async function runChecks(
   try {
     return await waitUntilHealthy({
       ...all,
-      signal,
       timeoutMs,
       // Until an EC2 instance responds, a booting machine and a firewall look the same.
       // Session Manager does not depend on the network of this machine.

@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Cluster } from "../cluster/cluster";
-import { OPERATOR } from "../cluster/pki-layout";
+import { OPERATOR, type KeyPairFiles } from "../cluster/pki-layout";
 import { ExternalError } from "../common/errors";
 import {
   validFrom,
@@ -28,7 +28,7 @@ import {
 import { namesIn } from "./files";
 import { clientPlan, planPki, type LeafPlan, type Pki, type PkiOptions, type Plane } from "./plan";
 
-export type Authorities = Readonly<Record<Plane, Authority>>;
+type Authorities = Readonly<Record<Plane, Authority>>;
 
 export function authoritiesOf(pki: Pki): Authorities {
   return {
@@ -91,13 +91,10 @@ export function fileExists(file: string, { projectDir }: Pki): boolean {
 }
 
 /** An entry of `pki list`: the paths, details and problems of one certificate and its key. */
-export interface ListedCertificate {
+export interface ListedCertificate extends KeyPairFiles {
   /** Name of the member, operator or application that the certificate belongs to. For a CA, the cluster's name. */
   readonly owner: string;
   readonly purpose: "client CA" | "peer CA" | LeafPlan["purpose"];
-  /** Path of the certificate, relative to the project. */
-  readonly certFile: string;
-  readonly keyFile: string;
   readonly hasKey: boolean;
   /** Details of the certificate. Undefined if it is missing or cannot be read. */
   readonly certificate: CertificateFacts | undefined;

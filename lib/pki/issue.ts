@@ -37,7 +37,7 @@ import {
   isAbsent,
   planesInUse,
 } from "./inventory";
-import { createAuthority, createLeaf, validityFrom } from "./make-certificate";
+import { createAuthority, createLeaf, validityFrom, type Signer } from "./make-certificate";
 import { PLANES, planPki, type LeafPlan, type Pki, type PkiOptions, type Plane } from "./plan";
 import { rotationOf, STEP, withOldCaProblem } from "./rotation-state";
 import { authorityProblems, leafProblems, otherTargetProblems } from "./validate";
@@ -98,7 +98,7 @@ export function previewPki(cluster: Cluster): PkiChange[] {
   return [...caChanges, ...leafChanges];
 }
 
-export interface IssueRequest {
+interface IssueRequest {
   /** Names of the members to issue certificates for. Each gets three: server, peer, and one for its HTTP gateway. */
   readonly members?: readonly string[] | undefined;
   /** Names of the clients, e.g. applications, that each get a certificate. etcd takes the name as the user name. */
@@ -284,7 +284,7 @@ export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptio
     options.signal?.throwIfAborted();
     if (mustIssue(leaf, work)) {
       const change = changeOf(leaf, pki);
-      take({ ...change, endsAt: await writeLeaf(leaf.plan, authorities[leaf.plan.plane], pki) });
+      take({ ...change, endsAt: await writeLeaf(leaf.plan, authorities[leaf.plan.plane].signer, pki) });
     } else take(keep(leaf, pki));
   }
   return steps;
@@ -366,7 +366,7 @@ function foldersOf(pki: Pki): Set<string> {
 }
 
 /** Creates and saves a certificate and its key, and returns the expiry date. */
-async function writeLeaf(plan: LeafPlan, { signer }: Authority, pki: Pki): Promise<Date> {
+export async function writeLeaf(plan: LeafPlan, signer: Signer | undefined, pki: Pki): Promise<Date> {
   if (signer === undefined) throw new TypeError(`no CA key to sign ${plan.certFile}`);
   const life = validityFrom(pki.now, plan.lifetimeMs ?? pki.lifetimeMs, expiresAt(signer.certificate));
   const pem = await createLeaf(plan, life, signer);

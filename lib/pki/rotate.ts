@@ -9,17 +9,17 @@ import { expiresAt, isSignedBy } from "../x509/facts";
 import { problemOf } from "../x509/files";
 import { privateKeyIn } from "../x509/pem";
 import { examineLeaf } from "./examine";
-import { replaceLeaf, replacePem, withPkiFolder } from "./files";
+import { replacePem, withPkiFolder } from "./files";
 import { allLeaves, assertNotEmpty, authoritiesOf, fileExists, hasExpired } from "./inventory";
-import { absolute, issueWithLock, refuse, type PkiWriteOptions } from "./issue";
-import { createAuthority, createLeaf, validityFrom, type Signer } from "./make-certificate";
-import { clientPlan, PLANES, planPki, type LeafPlan, type Pki, type Plane } from "./plan";
+import { issueWithLock, refuse, writeLeaf, type PkiWriteOptions } from "./issue";
+import { createAuthority, type Signer } from "./make-certificate";
+import { clientPlan, PLANES, planPki, type Pki, type Plane } from "./plan";
 import { rotationOf, STEP, type Rotation, type RotationStep } from "./rotation-state";
 import { authorityProblems, otherTargetProblems } from "./validate";
 
 type NewCas = Rotation["newCas"];
 
-export interface RotateOptions extends PkiWriteOptions {
+interface RotateOptions extends PkiWriteOptions {
   /**
    * The CA rotation step (1 to 3) to write to `pki/`. Nothing changes if it is already written.
    *
@@ -84,7 +84,7 @@ async function writeStep(pki: Pki, options: RotateOptions): Promise<RotationStep
     );
   }
   if (isExpired) {
-    for (const leaf of allLeaves(pki)) await issueWithNewCa(leaf, signers[leaf.plane], pki);
+    for (const leaf of allLeaves(pki)) await writeLeaf(leaf, signers[leaf.plane], pki);
     for (const plane of PLANES) installKey(plane, signers[plane].pem, pki);
   } else if (step === STEP.removeOld) refuseOldCertificates(newCas, pki);
 
@@ -166,12 +166,7 @@ function newSigner(plane: Plane, newCas: NewCas, pki: Pki) {
 /** Issues the operator's client certificate if it is missing, e.g. after `pki/` was recovered from the S3 bucket. */
 async function ensureOperator(signer: Signer, pki: Pki): Promise<void> {
   const operator = clientPlan(pki.layout, OPERATOR);
-  if (!fileExists(operator.certFile, pki)) await issueWithNewCa(operator, signer, pki);
-}
-
-async function issueWithNewCa(leaf: LeafPlan, signer: Signer, pki: Pki): Promise<void> {
-  const validity = validityFrom(pki.now, pki.lifetimeMs, expiresAt(signer.certificate));
-  replaceLeaf(absolute(leaf, pki), await createLeaf(leaf, validity, signer));
+  if (!fileExists(operator.certFile, pki)) await writeLeaf(operator, signer, pki);
 }
 
 /** Replaces the private key of the client or peer CA in `pki/` with `pem`, and keeps a copy of the old key. */

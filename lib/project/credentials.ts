@@ -8,8 +8,8 @@ import type { ClusterOutputs } from "../cluster/outputs";
 import { OPERATOR, PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
-import { reasonOf } from "../common/messages";
 import { printWarning } from "../common/print";
+import { inputName, readInputText } from "../common/read-input";
 import { formatDay } from "../common/time";
 import { pkiAdvice, UPDATE_PKI } from "../pki/advice";
 import { expiresAt, expiresSoon, timeUntil } from "../x509/facts";
@@ -24,7 +24,6 @@ import {
   type PemFiles,
 } from "../x509/files";
 import { certificatesIn, privateKeyIn } from "../x509/pem";
-import { readInput } from "./options";
 
 /** An unparsed etcd user, as given in `--user` or an environment variable. */
 export interface GivenUser {
@@ -74,7 +73,7 @@ type FileKind = keyof typeof TITLES;
 const FILE_KINDS = Object.keys(TITLES) as FileKind[];
 
 /** Paths of the CA certificate, client certificate and private key, as in `--cacert`, `--cert` and `--key`. */
-export type TlsFileOptions = { readonly [K in FileKind]?: string | undefined };
+type TlsFileOptions = { readonly [K in FileKind]?: string | undefined };
 
 interface TlsFileSource {
   readonly files: TlsFileOptions;
@@ -247,15 +246,7 @@ function warnAboutExpiry(
  * see command line arguments.
  */
 export function readPassword(file: string): string {
-  let text: string;
-  try {
-    text = readInput(file);
-  } catch (error) {
-    throw new UsageError(`--password-file: cannot read ${file}: ${reasonOf(error)}`, { cause: error });
-  }
-
-  const [password = ""] = text.split(/\r?\n/, 1);
+  const [password = ""] = readInputText(file, `--password-file ${file}`).split(/[\r\n]/, 1);
   if (password !== "") return password;
-  const origin = file === "-" ? "standard input" : file;
-  throw new UsageError(`--password-file: ${origin} is empty`);
+  throw new UsageError(`--password-file: the first line of ${inputName(file)} is empty`);
 }

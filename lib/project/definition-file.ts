@@ -1,10 +1,10 @@
-import { readFileSync } from "node:fs";
-import { dirname, isAbsolute, join } from "node:path";
+import { lstatSync } from "node:fs";
+import { dirname, isAbsolute, join, resolve } from "node:path";
 import { stackId, type Cluster, type ClusterIdentity } from "../cluster/cluster";
 import { labelOf } from "../cluster/traits";
 import { addToRunContext, DEFAULT_DEFINITION_FILE } from "../common/advice";
-import { CdktfEtcdError, UsageError } from "../common/errors";
-import { reasonOf } from "../common/messages";
+import { CdktfEtcdError, tryOrUndefined, UsageError } from "../common/errors";
+import { readInputText } from "../common/read-input";
 import { STACK_ID_VARIABLE } from "../terraform/deploy-variables";
 import { stateDirOf } from "./folders";
 import { readLocalRecord } from "./local-record";
@@ -93,19 +93,10 @@ function readDefinition(options: DefinitionOptions, alternative: string | undefi
   const file = definitionFile(options);
   const origin =
     options.cluster === undefined && process.env["CDKTF_ETCD_CLUSTER"] ? " (from CDKTF_ETCD_CLUSTER)" : "";
-  try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(readFileSync(file));
-  } catch (error) {
-    const remedies: Readonly<Record<string, string>> = {
-      ENOENT:
-        "go to the folder that contains it, or use --cluster FILE or --stack FOLDER; for a new cluster, run `cdktf-etcd init`",
-      ERR_ENCODING_INVALID_ENCODED_DATA: "save it as UTF-8",
-    };
-    const remedy =
-      remedies[(error as NodeJS.ErrnoException).code ?? ""] ?? "correct the path or the permissions";
-    throw new UsageError(`cannot read the cluster definition ${file}${origin}: ${reasonOf(error)}`, {
-      remedy: alternative === undefined ? remedy : `${remedy}; ${alternative}`,
-      cause: error,
-    });
-  }
+  const remedy = tryOrUndefined(() => lstatSync(file))
+    ? "correct the path or the permissions"
+    : "go to the folder that contains it, or use --cluster FILE or --stack FOLDER; for a new cluster, run `cdktf-etcd init`";
+  const remedies = alternative === undefined ? remedy : `${remedy}; ${alternative}`;
+  // Commands read the definition several times, so `-` must not mean standard input.
+  return readInputText(resolve(file), `the cluster definition ${file}${origin}`, remedies);
 }

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { parseDuration } from "../cluster/units";
 import { UsageError } from "../common/errors";
 import { joinAnd, joinOr } from "../common/messages";
@@ -24,12 +23,6 @@ export function durationMs(option: string, text: string): number {
   if (parsed.ok) return parsed.value;
   throw new UsageError(`${option} ${parsed.message}`, { remedy: parsed.remedy });
 }
-
-/** File descriptor of stdin. Used instead of `process.stdin.fd`, which makes a pipe non-blocking and breaks reads. */
-const STANDARD_INPUT = 0;
-
-/** Reads the file that an option names; `-` is standard input. */
-export const readInput = (file: string): string => readFileSync(file === "-" ? STANDARD_INPUT : file, "utf8");
 
 /** Splits a comma-separated list, trims each item, and drops empty items. */
 export function splitList(text: string): string[] {

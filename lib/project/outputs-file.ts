@@ -1,8 +1,12 @@
 import { parseOutputs, type ClusterOutputs } from "../cluster/outputs";
 import { ExternalError, UsageError } from "../common/errors";
-import { joinAnd, reasonOf } from "../common/messages";
+import { joinAnd } from "../common/messages";
+import { isDeeperThan } from "../common/parse-json";
+import { inputName, readInputText } from "../common/read-input";
 import { parseOutputJson } from "../terraform/state";
-import { readInput } from "./options";
+
+/** Maximum nesting depth of a file with Terraform outputs. Real ones have about ten levels. */
+const MAX_DEPTH = 50;
 
 /**
  * Reads the Terraform output of a cluster from the file of `--outputs-file`.
@@ -14,8 +18,8 @@ import { readInput } from "./options";
 export function readOutputsFile(option: string): ClusterOutputs {
   const { name, path: file } = splitClusterName(option);
   if (file === "") throw new UsageError("--outputs-file is empty", { remedy: "use --outputs-file FILE" });
-  const origin = file === "-" ? "standard input" : file;
-  const json = parseOutputJson(readText(file), origin, "write it with `terraform output -json`");
+  const origin = inputName(file);
+  const json = readJson(file, "--outputs-file", "write it with `terraform output -json`");
 
   const clusters = withUniqueNames(clustersIn(json));
   const [first, ...others] = clusters;
@@ -54,14 +58,15 @@ export function readMembers(file: string): unknown {
     Object.entries(typeof json === "object" ? (json ?? {}) : {}).flatMap(([key, value]: [string, unknown]) =>
       key === MEMBERS_OUTPUT ? [(value as { value?: unknown } | null)?.value ?? value] : find(value),
     );
-  const found = find(parseOutputJson(readText(file, "ssh.membersFrom", remedy), file, remedy));
+  const found = find(readJson(file, "ssh.membersFrom", remedy));
 
   if (found.length !== 1) {
     const outputs = found.length === 0 ? "no output" : "several outputs named";
     throw new UsageError(`${file} has ${outputs} ${MEMBERS_OUTPUT}`, { remedy });
   }
-  if (!Array.isArray(found[0])) {
-    throw new UsageError(`${MEMBERS_OUTPUT} in ${file} is not a list`, { remedy });
+  // The definition's schema would first validate each item of a long list.
+  if (!Array.isArray(found[0]) || found[0].length > 7) {
+    throw new UsageError(`${MEMBERS_OUTPUT} in ${file} is not a list of up to 7 members`, { remedy });
   }
 
   // Terraform writes null for attributes that are not set.
@@ -74,12 +79,11 @@ export function splitClusterName(option: string): { name: string | undefined; pa
   return { name, path };
 }
 
-function readText(file: string, origin = "--outputs-file", remedy?: string): string {
-  try {
-    return readInput(file);
-  } catch (error) {
-    throw new UsageError(`cannot read ${origin} ${file}: ${reasonOf(error)}`, { remedy, cause: error });
-  }
+/** @param origin the option or key that names the file */
+function readJson(file: string, origin: string, remedy: string): unknown {
+  const json = parseOutputJson(readInputText(file, `${origin} ${file}`, remedy), inputName(file), remedy);
+  if (!isDeeperThan(MAX_DEPTH, json)) return json;
+  throw new UsageError(`${inputName(file)} is nested deeper than ${MAX_DEPTH} levels`, { remedy });
 }
 
 interface FoundCluster {

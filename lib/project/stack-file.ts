@@ -1,11 +1,12 @@
 /** The file in a stack's folder with the resolved definitions of its clusters. `--stack` reads it. */
 import { createHash } from "node:crypto";
-import { readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { realpathSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { AwsCluster, OwnStack } from "../cluster/cluster";
 import { UsageError } from "../common/errors";
 import { joinAnd, joinOr, quoteForShell } from "../common/messages";
 import { packageVersion } from "../common/package-root";
+import { readInputText } from "../common/read-input";
 import { splitClusterName } from "./outputs-file";
 
 const STACK_FILE = "etcd-clusters.json";
@@ -63,7 +64,7 @@ export function readStackFile(option: string): AwsCluster {
 function readContent(folder: string): StackContent {
   const file = join(folder, STACK_FILE);
   try {
-    const { checksum, ...content } = JSON.parse(readFileSync(file, "utf8")) as StackContent & {
+    const { checksum, ...content } = JSON.parse(readInputText(file)) as StackContent & {
       checksum: unknown;
     };
     // The definitions are not validated again, so they must be exactly what this version wrote.

@@ -1,11 +1,11 @@
 import { createHash, type X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import type { TlsOptions } from "../client";
 import { tlsFilesOf, type Cluster, type LocalCluster, type Tls, type TlsFiles } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
 import { UPDATE_PKI } from "../pki/advice";
-import { isPemFile, readPemFile, tlsProblems } from "../x509/files";
+import { isPemFile, readPem, readPemFile, tlsProblems } from "../x509/files";
 import { certificatesIn } from "../x509/pem";
 
 /** Returns the cluster with absolute paths for its TLS files, because etcd runs in a different working directory. */
@@ -84,7 +84,7 @@ export function operatorTls({ tls }: Pick<Cluster, "tls">): TlsOptions | undefin
   if (![caFile, certFile, keyFile].every((file) => existsSync(file) && statSync(file).isFile())) {
     return undefined;
   }
-  return { ca: readFileSync(caFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
+  return { ca: readPem(caFile), cert: readPem(certFile), key: readPem(keyFile) };
 }
 
 /** Throws if the administrator's client certificate or its key is unusable. Ignores a missing certificate. */

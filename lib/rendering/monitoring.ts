@@ -17,7 +17,7 @@ export interface MonitoredCluster {
   readonly plannedOutageMs: number;
 }
 
-export interface MonitoringFile {
+interface MonitoringFile {
   readonly name: string;
   readonly purpose: string;
   readonly content: string;

@@ -21,7 +21,7 @@ import { programFile, renderTemplate, textFile, unitFile } from "./template";
  * A script, systemd unit or checksum list that EC2 instances download from the cluster's S3 bucket, because user data
  * is limited to 16 KiB.
  */
-export interface Program extends MachineFile {
+interface Program extends MachineFile {
   readonly name: string;
   /** S3 object key from which EC2 instances download this file. */
   readonly key: string;

@@ -1,10 +1,9 @@
-import { closeSync, openSync, readSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
 import { StringDecoder } from "node:string_decoder";
 
 /** Reads the lines of a file that is still being written. */
 export class LineReader {
   private readonly file: number;
-  private readonly buffer = Buffer.alloc(64 * 1024);
   private readonly decoder = new StringDecoder("utf8");
   private rest = "";
 
@@ -17,10 +16,8 @@ export class LineReader {
 
   /** Calls `onLine` for each line that was completed since the last call. */
   read(): void {
-    for (let size = readSync(this.file, this.buffer); size > 0; size = readSync(this.file, this.buffer)) {
-      this.rest += this.decoder.write(this.buffer.subarray(0, size));
-    }
-    const lines = this.rest.split("\n");
+    // With a descriptor, `readFileSync` continues where the last call ended.
+    const lines = (this.rest + this.decoder.write(readFileSync(this.file))).split("\n");
     this.rest = lines.pop() ?? "";
     lines.forEach(this.onLine);
   }

@@ -5,7 +5,7 @@ import { join, relative, resolve } from "node:path";
 import type { AwsState } from "../cluster/cluster";
 import { CLUSTER_OUTPUT } from "../cluster/outputs";
 import { ExternalError } from "../common/errors";
-import { quoteForShell } from "../common/messages";
+import { quoteForShell, reasonOf } from "../common/messages";
 import { tryParseJson, parseJson } from "../common/parse-json";
 import { pollUntil } from "../common/poll";
 import { runProgram } from "../common/run-program";
@@ -85,8 +85,7 @@ function readText(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new ExternalError(`cannot read the Terraform state ${file}: ${reason}`, {
+    throw new ExternalError(`cannot read the Terraform state ${file}: ${reasonOf(error)}`, {
       remedy: "check that it is a regular file, and that you can read it",
       cause: error,
     });

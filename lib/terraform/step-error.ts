@@ -2,8 +2,9 @@
  * Passes the error of a step (one of our commands that a Terraform provisioner runs) to the command that started
  * Terraform. This needs a file, because Terraform only passes on a step's output.
  */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { tryOrUndefined } from "../common/errors";
 
 const VARIABLE = "CDKTF_ETCD_ERROR_FILE";
 const FILE = "step-error.txt";
@@ -24,16 +25,12 @@ export const isStep = (): boolean => process.env[VARIABLE] !== undefined;
 export function writeStepError(message: string): void {
   const { [VARIABLE]: file } = process.env;
   if (file === undefined) return;
-  try {
-    writeFileSync(file, message, { flag: "wx" });
-  } catch {
-    // Another step was first, or the disk is full. Terraform reports that the step failed.
-  }
+  // This fails if another step was first, or the disk is full. Terraform still reports that the step failed.
+  tryOrUndefined(() => writeFileSync(file, message, { flag: "wx" }));
 }
 
 /** Reads the error message that a failed provisioner saved with {@link writeStepError}; undefined if there is none. */
 export function readStepError(folder: string): string | undefined {
-  const file = resolve(folder, FILE);
-  const text = existsSync(file) ? readFileSync(file, "utf8") : "";
+  const text = tryOrUndefined(() => readFileSync(resolve(folder, FILE), "utf8"));
   return text === "" ? undefined : text;
 }

@@ -369,9 +369,8 @@ function protectedResources(errors: readonly TerraformDiagnostic[]): string | un
   const names = errors
     .filter(({ summary }) => summary === PROTECTED)
     .map(({ detail = "" }) => /^Resource (\S+)/.exec(detail)?.[1] ?? "a resource");
-  const [first, second, ...others] = names;
-  if (first === undefined) return undefined;
-  const shown = others.length <= 1 ? names : [first, second ?? "", counted(others.length, "other")];
+  if (names.length === 0) return undefined;
+  const shown = names.length <= 3 ? names : [...names.slice(0, 2), counted(names.length - 2, "other")];
   return `it would destroy ${joinAnd(shown)}`;
 }
 

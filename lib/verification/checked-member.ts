@@ -3,7 +3,7 @@ import type { ListedMember, MemberFacts } from "../client/member-status";
 import type { CheckedMember } from "./check";
 import type { ClusterConnection } from "./options";
 import { memberMetrics } from "./probes/metrics";
-import { peerUrlsOf, probePeerPort } from "./probes/ports";
+import { probePeerPort } from "./probes/ports";
 import { probeTls } from "./probes/tls-handshake";
 import type { Session } from "./session";
 
@@ -22,6 +22,16 @@ export function askMember(client: MemberClient, session: Session, options: Clust
   const status = session.askStatus(client);
   const memberList = settle(session.listMembers(client).then(withoutJoining));
 
+  /** The member's peer URLs from the expectation, or else from etcd's member list; empty if they are unknown. */
+  const ownPeerUrls = async (): Promise<readonly string[]> => {
+    const expected = options.expectation?.members.find(({ name }) => name === endpoint.label)?.peerUrls ?? [];
+    if (expected.length > 0) return expected;
+
+    const [answer, list] = await Promise.all([status, memberList]);
+    if (!answer.ok || !list.ok) return [];
+    return list.value.find(({ id }) => id === answer.value.memberId)?.peerUrls ?? [];
+  };
+
   return {
     endpoint,
     client,
@@ -29,7 +39,7 @@ export function askMember(client: MemberClient, session: Session, options: Clust
     memberList,
     handshake: once(() => probeTls(endpoint, probeOptions.tlsContexts.own(), probeOptions.callTimeoutMs)),
     peers: once(async () => {
-      const urls = await peerUrlsOf(endpoint, options.expectation, status, memberList);
+      const urls = await ownPeerUrls();
       return Promise.all(urls.map((url) => probePeerPort(endpoint, url, probeOptions)));
     }),
     metrics: once(async () => {

@@ -59,11 +59,7 @@ export type ClusterConnection = ClusterEndpoints & {
 };
 
 /** Why this machine cannot reach an endpoint. */
-export interface TunnelFailure {
-  /** What failed, as one phrase. */
-  readonly message: string;
-  /** What the operator should do about the failure. */
-  readonly remedy: string;
+export interface TunnelFailure extends Diagnostic {
   /** The kind of problem to report for the endpoint. @default "unreachable" */
   readonly kind?: ProblemKind | undefined;
 }

@@ -48,7 +48,7 @@ export async function withSession<T>(
   );
   const { tls, user, privateNetwork = false } = options;
   const probeOptions = { tls, tlsContexts: new TlsContexts(tls), callTimeoutMs, privateNetwork };
-  const connection = { tls, user, callTimeoutMs: () => callTimeoutMs };
+  const connection = { tls, user, callTimeoutMs };
 
   // Without a definition, only the other members know the peer URLs of one that does not respond.
   let listed: readonly ListedMember[] = [];
@@ -74,10 +74,8 @@ export async function withSession<T>(
         const tookMs = performance.now() - askedAt;
         refusingUrls.delete(member.endpoint.url);
 
-        if (!answer.ok) {
-          return { ok: false, problem: withKnownCause(answer.problem, member.endpoint, options), tookMs };
-        }
-        return { ...answer, tookMs };
+        if (answer.ok) return { ...answer, tookMs };
+        return { ok: false, problem: withKnownCause(answer.problem, member.endpoint, options), tookMs };
       },
       hasRefused: async (endpoint) => {
         // If a member exits during the last request, that request only loses its connection.

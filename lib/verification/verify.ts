@@ -222,7 +222,7 @@ function withFinalOutcomes(runs: readonly CheckRun[], { strict = false }: Verify
 
   return runs.map((run) => {
     const results = run.results.map(finalResult);
-    return { ...run, outcome: worstOutcome(results.map(({ outcome }) => outcome)), results };
+    return { ...run, outcome: worstOutcome(results), results };
   });
 }
 

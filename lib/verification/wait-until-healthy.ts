@@ -1,5 +1,6 @@
-import { isAboutUser, isOutOfReach, pause, untilAborted, type Endpoint } from "../client";
+import { isAboutUser, isOutOfReach, untilAborted, type Endpoint } from "../client";
 import type { StatusAnswer } from "../client/member-status";
+import { pause } from "../common/poll";
 import type { VerificationReport } from "./report";
 import { withSession, type Session } from "./session";
 import { selectChecks, verifyOnce, type VerifyOptions } from "./verify";

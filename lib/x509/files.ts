@@ -1,13 +1,13 @@
 /** Files with certificates and private keys, and why they cannot be used. */
 import type { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { basename, resolve } from "node:path";
-import { type Diagnostic } from "../common/errors";
+import { ExternalError, type Diagnostic } from "../common/errors";
 import { quoteForShell, reasonOf } from "../common/messages";
+import { readInputBytes } from "../common/read-input";
 import { namesOf, subjectOf } from "./facts";
 import { faultsOf, type Fault, type Requirements } from "./faults";
-import { certificatesIn, privateKeyIn } from "./pem";
+import { certificatesIn, firstBadBlock, privateKeyIn } from "./pem";
 
 export interface PemFile {
   /** How messages name the file, for example `--key client.key`. */
@@ -55,7 +55,7 @@ export function summarize(problems: readonly Diagnostic[]): Diagnostic {
 export function readPemFile(path: string, origin?: string, folder = ""): PemFile | FileProblem {
   const title = origin === undefined ? path : `${origin} ${path}`;
   try {
-    return { title, path, content: readFileSync(resolve(folder, path)) };
+    return { title, path, content: readInputBytes(resolve(folder, path)) };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const remedy = readingRemedy(path, code);
@@ -63,6 +63,19 @@ export function readPemFile(path: string, origin?: string, folder = ""): PemFile
       ? { ...problemOf("missing", title, "does not exist", remedy), path }
       : { kind: "unreadable", message: `cannot read ${title}: ${reasonOf(error)}`, remedy };
   }
+}
+
+/**
+ * Returns the content of a PEM file.
+ *
+ * @throws {ExternalError} if it cannot be read, or has a block that etcd cannot read
+ */
+export function readPem(path: string): Buffer {
+  const file = readPemFile(path);
+  if (!isPemFile(file)) throw new ExternalError(file.message, file);
+  const [problem] = badBlockProblems(file);
+  if (problem !== undefined) throw new ExternalError(problem.message, problem);
+  return file.content;
 }
 
 export const isPemFile = (file: PemFile | FileProblem | undefined): file is PemFile =>
@@ -110,6 +123,9 @@ function fileProblems(
   if (file === undefined) return [];
   if (!isPemFile(file)) return [file];
   const { title, path, content } = file;
+  const badBlocks = badBlockProblems(file);
+  if (badBlocks.length > 0) return badBlocks;
+
   const isUsable =
     expected === "certificate" ? certificatesIn(content).length > 0 : privateKeyIn(content) !== undefined;
   if (isUsable) return [];
@@ -121,6 +137,29 @@ function fileProblems(
   }
   const remedy = 'see "File formats" in docs/certificates.md';
   return [problemOf("unusable", title, `is not a PEM ${expected}`, remedy)];
+}
+
+/**
+ * Reports the first block that etcd cannot read. It skips most of them without an error, such as a new CA that was
+ * appended to a file, and does not start with a damaged CA.
+ */
+export function badBlockProblems({ title, path, content }: PemFile): FileProblem[] {
+  const block = firstBadBlock(content);
+  if (block === undefined) return [];
+
+  const keepAscii = `remove all characters that are not ASCII: perl -pi -e 's/[^\\n -~]//g' ${quoteForShell(path)}`;
+  const [reason, remedy] = {
+    "utf-16": ["it is in UTF-16", keepAscii],
+    "byte-order-mark": ["a byte order mark is before it", keepAscii],
+    prefix: [
+      "-----BEGIN does not start its line",
+      "delete the block if it is retired, or else copy it again",
+    ],
+    markers: ["-----BEGIN and a matching -----END do not each have a line of their own", "copy it again"],
+    content: ["its content is damaged", "copy it again"],
+  }[block.cause];
+  const fault = `has a block in line ${block.line} that etcd cannot read: ${reason}`;
+  return [problemOf("unusable", title, fault, remedy)];
 }
 
 /**

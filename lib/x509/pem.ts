@@ -1,22 +1,58 @@
 /** Certificates and private keys in PEM files. */
 import { createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
+import { tryOrUndefined } from "../common/errors";
 
 interface Block {
+  /** Offset of the BEGIN line in the file. */
+  readonly offset: number;
   /** The type of the PEM block, such as `CERTIFICATE` or `EC PRIVATE KEY`. */
   readonly label: string;
-  /** The text between the BEGIN and END lines. */
+  /** The text between the headers and the END line, without white space. */
   readonly body: string;
 }
 
 /**
- * Returns the PEM blocks of a file. Like Go and therefore etcd, it ignores a block if its BEGIN marker does not start a
- * line, or its END marker is not alone on a line: https://pkg.go.dev/encoding/pem#Decode
+ * Matches a block as Go and therefore etcd do: a BEGIN line, headers, the body, and an END line. The flag `m` is not
+ * used, because it also ends lines at a carriage return. https://pkg.go.dev/encoding/pem#Decode
  */
+const BLOCK =
+  /(?<=^|\n)-----BEGIN (.*)-----[ \t]*\r?\n(?:(?!-----)[^:\n]*:[^\n]*\n)*([^-:]*)(?<=\n)-----END \1-----[ \t]*(?=\r?\n|$)/g;
+
+/** Matches `-----BEGIN`, even in UTF-16, which `>>` of Windows PowerShell appends to a file of any encoding. */
+const MARKER = /(?:-\0?){5}B\0?E\0?G\0?I\0?N/g;
+
 function blocksIn(file: Buffer): Block[] {
-  const blocks = file
-    .toString("latin1")
-    .matchAll(/^-----BEGIN ([A-Z0-9 ]+)-----([^-]*)^-----END \1-----[ \t\r]*$/gm);
-  return [...blocks].map(([, label = "", body = ""]) => ({ label, body }));
+  return [...file.toString("latin1").matchAll(BLOCK)].map(({ index, 1: label = "", 2: body = "" }) => ({
+    offset: index,
+    label,
+    body: body.replace(/[ \t\r\n]/g, ""),
+  }));
+}
+
+function isIntact({ label, body }: Block): boolean {
+  const isBase64 = body.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(body);
+  return isBase64 && (label !== "CERTIFICATE" || parseCertificate(body) !== undefined);
+}
+
+type BlockFault = "utf-16" | "byte-order-mark" | "prefix" | "markers" | "content";
+
+/** Finds the first `-----BEGIN` in a file that starts no block that Go can decode. */
+export function firstBadBlock(file: Buffer): { line: number; cause: BlockFault } | undefined {
+  const text = file.toString("latin1");
+  const blocks = new Map(blocksIn(file).map((block) => [block.offset, block]));
+
+  for (const { index, 0: marker } of text.matchAll(MARKER)) {
+    const block = blocks.get(index);
+    if (block !== undefined && isIntact(block)) continue;
+
+    const lines = text.slice(0, index).split("\n");
+    const [line, prefix] = [lines.length, lines.at(-1)];
+    if (marker.includes("\0")) return { line, cause: "utf-16" };
+    if (prefix === "\xef\xbb\xbf") return { line, cause: "byte-order-mark" };
+    if (prefix !== "") return { line, cause: "prefix" };
+    return { line, cause: block === undefined ? "markers" : "content" };
+  }
+  return undefined;
 }
 
 /** Returns the base64 body of each certificate in a PEM file, without line breaks. */
@@ -24,7 +60,7 @@ export function encodedCertificatesIn(file: Buffer): string[] {
   // Not `TRUSTED CERTIFICATE`, with which Red Hat also lists CAs that must not be trusted.
   return blocksIn(file)
     .filter(({ label }) => label === "CERTIFICATE")
-    .map(({ body }) => body.replace(/\s/g, ""));
+    .map(({ body }) => body);
 }
 
 /** The number of entries above which a cache of parsed PEM blocks is cleared. Enough for a seven-member cluster. */
@@ -61,11 +97,7 @@ export function privateKeyIn(file: Buffer): KeyObject | undefined {
 
 /** Parses a certificate from base64-encoded DER. Returns `undefined` if it is damaged. */
 export function certificateOf(der: string): X509Certificate | undefined {
-  try {
-    return new X509Certificate(Buffer.from(der, "base64"));
-  } catch {
-    return undefined;
-  }
+  return tryOrUndefined(() => new X509Certificate(Buffer.from(der, "base64")));
 }
 
 /**
@@ -75,11 +107,8 @@ export function certificateOf(der: string): X509Certificate | undefined {
 function keyOf(der: Buffer): KeyObject | undefined {
   // Like Go, do not rely on the label.
   for (const type of ["pkcs8", "pkcs1", "sec1"] as const) {
-    try {
-      return createPrivateKey({ key: der, format: "der", type });
-    } catch {
-      // Try the next one.
-    }
+    const key = tryOrUndefined(() => createPrivateKey({ key: der, format: "der", type }));
+    if (key !== undefined) return key;
   }
   return undefined;
 }

@@ -1,7 +1,8 @@
 import { chmodSync, existsSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ClusterClient, pause, settle } from "../../lib/client";
+import { ClusterClient, settle } from "../../lib/client";
+import { pause } from "../../lib/common/poll";
 import { ServiceRegistry } from "../../lib/discovery";
 import { BackupProject, LONG_TIMEOUT, optionsAfter } from "../support/backup-project";
 import { CLI } from "../support/cli";

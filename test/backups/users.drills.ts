@@ -272,3 +272,26 @@ describe("restore: repeats", { timeout: LONG_MS }, () => {
     expect(await project.keys()).toEqual(["/app/a"]);
   });
 });
+
+test(
+  "restore: does not turn TLS off while the administrators have only certificates, and its advice works",
+  { timeout: LONG_MS },
+  async () => {
+    const project = await BackupProject.create({ members: 1 });
+    await project.run("up");
+    await project.etcdctl("put /app/a 1");
+    const withAuth = await project.take();
+
+    await project.cli.define({ members: 1, tls: false, auth: false });
+    expect(await project.run(`restore --yes --from ${withAuth} ${LONG_TIMEOUT}`, 2)).toMatch(
+      /no administrator could log in.*\n.*first set auth: false, run `cdktf-etcd up`, and take a new backup/,
+    );
+
+    await project.cli.define({ members: 1, auth: false });
+    await project.run("up --yes");
+    const withoutAuth = await project.take();
+    await project.cli.define({ members: 1, tls: false, auth: false });
+    await project.restore(`--from ${withoutAuth}`);
+    expect(await project.run("etcdctl get /app/ --prefix --keys-only"), "lost write").toContain("/app/a");
+  },
+);

@@ -1,15 +1,16 @@
 /** Certificates, keys and CAs from files and from the system. */
-import { spawnSync } from "node:child_process";
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
+import { startCaptured } from "../support/captured-program";
 import { TestAuthority, type CertificateFiles, type IssueOptions } from "../support/certificates";
 import { CLI } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { cli, inEmptyFolder, type InProcessResult } from "../support/in-process";
 import { RawCluster } from "../support/raw-cluster";
+import { succeeds } from "../support/succeeds";
 import { temporaryFolder } from "../support/temporary-folder";
 
 let folder: string;
@@ -55,7 +56,9 @@ test("--cert: reports a certificate after that of its CA, and files joined witho
     'begins with the certificate of "intermediate CA"',
   );
   writeFileSync("joined.crt", chain.replaceAll("-\n-", "--"));
-  expect((await list({ cert: "joined.crt" })).stderr).toContain("joined.crt is not a PEM certificate\n");
+  expect((await list({ cert: "joined.crt" })).stderr).toMatch(
+    /joined.crt has a block .* a line of their own\n/,
+  );
 });
 
 describe("--cacert", () => {
@@ -102,16 +105,20 @@ describe("--cacert", () => {
 // In their own processes, because the CAs of the system are read once.
 test.each(["SSL_CERT_FILE", "SSL_CERT_DIR", "NODE_EXTRA_CA_CERTS"])(
   "without --cacert, all connections trust the CAs in %s",
-  (variable) => {
+  async (variable) => {
     const file = intermediateFile();
     const env = { ...process.env, [variable]: variable === "SSL_CERT_DIR" ? join(file, "..") : file };
     const { certFile, keyFile } = operator;
     const options = ["--endpoints", etcd.endpoints[0]!, "--cert", certFile, "--key", keyFile];
+    // On a busy machine, a new process can take seconds for its first request.
+    options.push("--call-timeout", "60s");
     for (const command of [
       ["services", "list"],
       ["verify", "--checks", "server-certificate"],
     ])
-      expect(spawnSync(process.execPath, [...CLI, ...command, ...options], { env }).status).toBe(EXIT.ok);
+      await succeeds(
+        startCaptured([process.execPath, ...CLI, ...command, ...options], { cwd: ".", env }).result,
+      );
   },
 );
 
@@ -149,7 +156,7 @@ describe("the client certificate and its key", () => {
     [
       "a byte order mark, which etcd rejects",
       () => ({ cert: write("my.crt", `\ufeff${readFileSync(operator.certFile, "utf8")}`) }),
-      "--cert my.crt is not a PEM certificate",
+      "--cert my.crt has a block in line 1 that etcd cannot read: a byte order mark is before it",
     ],
     [
       "an encrypted key",

@@ -105,10 +105,7 @@ test.each<[string, string | Buffer, string[]]>([
   [
     "text that is not UTF-8",
     Buffer.from("name: d\xe9mo\n", "latin1"),
-    [
-      "error: cannot read the cluster definition cluster.yaml: The encoded data was not valid for encoding utf-8",
-      "  save it as UTF-8",
-    ],
+    ["error: cannot read the cluster definition cluster.yaml: it is not UTF-8 text", "  save it as UTF-8"],
   ],
   ["broken YAML", "name: demo\nmembers: [a, b\n", ["cluster.yaml:"]],
   [

@@ -54,7 +54,7 @@ export const SETTING_SAMPLES: { readonly [K in SettingKey]: SettingInput<K> } = 
   tlsMinVersion: "TLS1.2",
   tlsMaxVersion: "TLS1.3",
   authToken: "simple",
-  authTokenTtl: 600_000,
+  authTokenTtl: "10m",
   bcryptCost: 5,
   hostWhitelist: ["127.0.0.1", "etcd.example"],
   cors: ["http://localhost:3000", "https://admin.example:8443"],

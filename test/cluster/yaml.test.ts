@@ -20,6 +20,7 @@ test.each(["", "   \n\n", "\ufeff", "\t\n"])("parseCluster: rejects an empty fil
 test("parseCluster: accepts byte order marks, Windows line endings and document markers", () => {
   const text = "\ufeff%YAML 1.2\r\n---\r\nname: demo # comment\r\ntarget: local\r\nmembers: 1\r\n...\r\n";
   expect(parseCluster(text).members).toHaveLength(1);
+  expect(parseCluster(text.replaceAll("\n", "")).members).toHaveLength(1);
 });
 
 test("parseCluster: reads YAML 1.1 as 1.2, where `no` is text", () => {
@@ -30,6 +31,39 @@ test("parseCluster: reads YAML 1.1 as 1.2, where `no` is text", () => {
   });
 });
 
+test("parseCluster: keeps the spelling of text that looks like a number", () => {
+  const text = `
+name: demo
+target: aws
+members: [{ name: 01 }]
+aws:
+  region: eu-central-1
+  tags: { version: 1.10, center: 0470, commit: 12e345, account: 12345678901234567890 }
+  cloudInit: { write_files: [{ path: /etc/motd, content: hello, permissions: 0600 }] }
+`;
+  const cluster = parseCluster(text);
+  const tags = { version: "1.10", center: "0470", commit: "12e345", account: "12345678901234567890" };
+  expect(cluster).toMatchObject({ members: [{ name: "01" }], aws: { tags } });
+  expect(JSON.stringify(cluster)).toContain('"permissions":"0600"');
+});
+
+test.each([
+  ["etcd:\n\u00a0\u00a0release: 3.6.14\nlocal:\n\u00a0\u00a0release: 3.6.14", "4:1"],
+  ["members:\u00a03", "3:9"],
+  ["etcd:\n\u3000release: 3.6.14", "4:1"],
+  ["members: 3\u200b", "3:11"],
+  ["\u00a0\nmembers: 3", "3:1"],
+])("parseCluster: names the invisible character in %j", (lines, place) => {
+  expect(issuesOf(`name: demo\ntarget: local\n${lines}\n`)).toMatch(
+    `cluster.yaml:${place}: contains a no-break space or another invisible character`,
+  );
+});
+
+test("parseCluster: accepts no-break spaces in comments and in quotes", () => {
+  const text = 'name: a # b\u00a0c\ntarget: aws\naws: { region: eu-central-1, tags: { a: "b\u00a0c" } }\n';
+  expect(parseCluster(text)).toMatchObject({ aws: { tags: { a: "b\u00a0c" } } });
+});
+
 describe("parseCluster: rejects a file that is not a definition", () => {
   test.each(["lorem ipsum ", "{{", "&a [*a, "])("too large: %j", (piece) => {
     expect(issuesOf(piece.repeat(2 ** 18))).toMatch(
@@ -37,7 +71,7 @@ describe("parseCluster: rejects a file that is not a definition", () => {
     );
   });
 
-  // Deep nesting can end the process; see offsetOfDeepNesting.
+  // Deep nesting can end the process; see exceededLimit.
   test.each(["[", "{a: ", "- ", "? ", "&a ", "a:\n", "'", "|\n", "!!x ", "*", "%", "\0", "\x9b", "\ud800"])(
     "with a short message: many %j",
     (piece) => {

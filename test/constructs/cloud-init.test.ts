@@ -104,7 +104,7 @@ describe("aws.cloudInit", () => {
     const lines = [
       ...["name: demo", "target: aws", "aws:", `  region: ${REGION}`, "  cloudInit:", "    write_files:"],
       "      - { path: /etc/etcd/etcd.env, content: a }",
-      "      - { path: /opt/a, content: a, permissions: 0600 }",
+      "      - { path: /opt/a, content: a, permissions: 600 }",
       "    packages: [a; reboot]",
       "    runcmd: ['echo ${HOME}']",
       "    bootcmd: []",

@@ -1,14 +1,20 @@
-/** Projects keep templates/wait-for-terraform in a fresh checkout, with each version of npm. npm needs its registry. */
+/** Installations from a clone, from the tarball and from Git, with each version of npm. npm needs its registry. */
 import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { beforeAll, describe, expect, inject, onTestFinished, test } from "vitest";
 import { pack } from "../support/built-package";
 import { startCaptured } from "../support/captured-program";
+import { CliProject } from "../support/cli";
 import { CdktfTerminal, expectCtrlCKeepsState } from "../support/interrupted-cdktf";
 import { NetworkNamespace } from "../support/network/network-namespace";
 import { succeeds } from "../support/succeeds";
 import { temporaryFolder } from "../support/temporary-folder";
 import { LONG_MS } from "../support/timeouts";
+
+function commandsUpToSynth(printed: string): string {
+  const commands: string[] = printed.match(/(?<=^ {2}).+/gm) ?? [];
+  return commands.slice(0, commands.indexOf("npx cdktf synth") + 1).join("\n");
+}
 
 describe.each([10, 11])("npm %i", { timeout: 2 * LONG_MS }, (major) => {
   let env: NodeJS.ProcessEnv;
@@ -48,6 +54,35 @@ describe.each([10, 11])("npm %i", { timeout: 2 * LONG_MS }, (major) => {
     await expectCtrlCKeepsState(new CdktfTerminal(clone, namespace));
   }
 
+  /** Commits the files of this checkout, including uncommitted changes, to a new repository. */
+  async function newRepository(): Promise<string> {
+    const repository = newFolder();
+    await run(".", `git ls-files -z -co --exclude-standard | xargs -0 cp --parents -t '${repository}'`);
+    await run(repository, "git init -q; git add .; git -c user.name=test -c user.email=test commit -qm test");
+    return repository;
+  }
+
+  test("a clone of this repository: `npm ci` does not build, but `npm pack` does", async () => {
+    const clone = await newRepository();
+    await run(clone, "npm ci --include=dev; test ! -e dist");
+    expect(await run(clone, "npm pack --dry-run")).toContain("dist/bin/cdktf-etcd.js");
+  });
+
+  test("an installation from Git: runs init, up and cdktf synth", async () => {
+    const project = await CliProject.createKept({ members: 1 });
+    onTestFinished(() => project.dispose(), LONG_MS);
+    const { folder } = project;
+    await run(folder, `npm install --prefix . 'git+file://${await newRepository()}'`);
+    // Without the command, npx would look for it in the registry.
+    await run(folder, "test -x node_modules/.bin/cdktf-etcd");
+    expect(await succeeds(project.shell("npx cdktf-etcd up && npx cdktf-etcd down"))).toContain("is healthy");
+
+    const printed = await run(folder, "rm cluster.yaml; npx cdktf-etcd init --target aws shop");
+    await run(folder, commandsUpToSynth(printed));
+    await run(folder, "test -f cdktf.out/stacks/shop-aws/cdk.tf.json");
+    await run(folder, "test node_modules/@cdktf/node-pty-prebuilt-multiarch -ef wait-for-terraform");
+  });
+
   test("a clone of this repository: keeps its state after Ctrl-C", async () => {
     const project = newFolder();
     await run(".", `cp -R package.json package-lock.json .npmrc cdktf.json templates '${project}'`);
@@ -67,8 +102,7 @@ describe.each([10, 11])("npm %i", { timeout: 2 * LONG_MS }, (major) => {
     const project = join(root, "infra");
     await run(root, `npm install --prefix . '${tarball}'; mkdir infra; echo {} >infra/package.json`);
     const printed = await run(project, "npx cdktf-etcd init --target aws shop");
-    const commands: string[] = printed.match(/(?<=^ {2}).+/gm) ?? [];
-    await run(project, commands.slice(0, commands.indexOf("npx cdktf synth") + 1).join("\n"));
+    await run(project, commandsUpToSynth(printed));
 
     await run(project, "test -f cdktf.out/stacks/shop-aws/cdk.tf.json");
     await run(root, "test node_modules/@cdktf/node-pty-prebuilt-multiarch -ef infra/wait-for-terraform");

@@ -56,7 +56,7 @@ ${PEER}.key does not exist -> run cdktf-etcd pki init`,
     [
       "the key is incomplete",
       (project) => project.write(`${OPERATOR}.key`, project.read(`${OPERATOR}.key`).slice(0, 120)),
-      `${OPERATOR}.key is not a PEM private key -> run cdktf-etcd pki init`,
+      `${OPERATOR}.key has a block in line 1 that etcd cannot read: -----BEGIN and a matching -----END do not each have a line of their own -> run cdktf-etcd pki init`,
     ],
     [
       "it is signed by another CA with the same name",

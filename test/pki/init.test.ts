@@ -2,9 +2,10 @@ import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { KeyPairFiles } from "../../lib/cluster/pki-layout";
+import { DAY_MS } from "../../lib/common/time";
 import type { PkiStep } from "../../lib/pki/issue";
 import { TestAuthority } from "../support/certificates";
-import { daysFromNow, MS_PER_DAY, onAws, onLocal, PkiProject } from "../support/pki-project";
+import { daysFromNow, onAws, onLocal, PkiProject } from "../support/pki-project";
 
 const ONE = { members: 1 } as const;
 
@@ -45,7 +46,7 @@ describe("pki init: the first run", () => {
     const days = certificates.map(({ validFrom, validTo }) => {
       expect(Date.parse(validFrom)).toBeGreaterThan(begin - 3_602_000);
       expect(Date.parse(validFrom)).toBeLessThan(Date.now() - 3_598_000);
-      return Math.round((Date.parse(validTo) - Date.parse(validFrom)) / MS_PER_DAY);
+      return Math.round((Date.parse(validTo) - Date.parse(validFrom)) / DAY_MS);
     });
     expect(days).toEqual([3650, 3650, 1825, 1825, 1825, 1825]);
     const keys = certificates.map(({ publicKey }) => publicKey.export({ type: "spki", format: "pem" }));

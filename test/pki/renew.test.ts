@@ -1,7 +1,8 @@
 import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
+import { DAY_MS } from "../../lib/common/time";
 import { issueCertificates, renewCertificates, type RenewRequest } from "../../lib/pki/issue";
-import { daysFromNow, MS_PER_DAY, onLocal, PkiProject } from "../support/pki-project";
+import { daysFromNow, onLocal, PkiProject } from "../support/pki-project";
 
 const CLUSTER = onLocal({ members: 1 });
 
@@ -43,8 +44,8 @@ test("pki renew: replaces certificates and keys that expire within 30 days, incl
 
 test("pki renew: replaces certificates by time, by name, or all", async () => {
   const project = await PkiProject.withCertificates(CLUSTER);
-  expect(await renew(project, { withinMs: 1824 * MS_PER_DAY })).toEqual([]);
-  expect(await renew(project, { withinMs: 1826 * MS_PER_DAY })).toEqual(OF_CLUSTER);
+  expect(await renew(project, { withinMs: 1824 * DAY_MS })).toEqual([]);
+  expect(await renew(project, { withinMs: 1826 * DAY_MS })).toEqual(OF_CLUSTER);
   expect(await renew(project, { names: ["operator"] })).toEqual(["reissued clients/operator.crt"]);
   expect(await renew(project, { all: true })).toEqual(OF_CLUSTER);
   await expect(renew(project, { names: ["operator", "my-app"] })).rejects.toThrow(

@@ -58,7 +58,8 @@ export async function pack(): Promise<string> {
   const { files } = JSON.parse(await readFile("package.json", "utf8")) as { files: string[] };
   for (const file of ["package.json", "README.md", "LICENSE", ...files.filter((one) => one !== "dist")])
     await cp(file, join(folder, file), { recursive: true });
-  const { failure, stdout, stderr } = await runProgram("npm", ["pack", "--ignore-scripts", "--json"], {
+  // The folder has no sources to build, and npm 10 runs `prepare` despite --ignore-scripts.
+  const { failure, stdout, stderr } = await runProgram("npm", ["pack", "--script-shell=true", "--json"], {
     cwd: folder,
   });
   if (failure !== undefined) throw new Error(`npm pack failed: ${failure}\n${stdout}\n${stderr}`);

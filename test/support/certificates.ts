@@ -35,7 +35,7 @@ export interface IssueOptions {
   readonly usages?: readonly ("serverAuth" | "clientAuth")[];
 }
 
-export interface AuthorityOptions {
+interface AuthorityOptions {
   /** @default - self-signed */
   readonly issuer?: TestAuthority;
   /** @default - now */

@@ -13,7 +13,7 @@ import {
 import { PrivateApt } from "../../lib/binaries/debian/private-apt";
 
 /** The command and complete environment for a tool. */
-export interface ToolCommand {
+interface ToolCommand {
   readonly command: readonly [string, ...string[]];
   readonly env: NodeJS.ProcessEnv;
 }

@@ -36,7 +36,7 @@ app.synth();
 
 const PROMPT = /^\[exit (\d+)\]/gm;
 
-export interface StateBucket {
+interface StateBucket {
   readonly emulator: Emulator;
   readonly name: string;
 }

@@ -10,17 +10,17 @@ import type { AwsCluster, Cluster, LocalCluster } from "../../lib/cluster/cluste
 import { defineCluster } from "../../lib/cluster/define";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
 import { pkiLayout, type KeyPairFiles } from "../../lib/cluster/pki-layout";
+import { DAY_MS } from "../../lib/common/time";
 import { ensurePki, type PkiStep, type PkiWriteOptions } from "../../lib/pki/issue";
 import { createLeaf, type Validity } from "../../lib/pki/make-certificate";
 import type { LeafPlan, Pki } from "../../lib/pki/plan";
 import { validatePki } from "../../lib/pki/validate";
 import { temporaryFolder } from "./temporary-folder";
 
-export const MS_PER_DAY = 24 * 60 * 60 * 1000;
 export const REGION = { region: "eu-central-1" };
 
 export function daysFromNow(days: number): Date {
-  return new Date(Date.now() + days * MS_PER_DAY);
+  return new Date(Date.now() + days * DAY_MS);
 }
 
 export function onLocal(definition: Partial<ClusterDefinition> = {}): LocalCluster {

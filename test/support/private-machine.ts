@@ -40,7 +40,7 @@ ln -s /proc/self/fd /dev/fd
 ln -s "$MACHINE/console" /dev/console
 `;
 
-export interface MachineOptions {
+interface MachineOptions {
   /** Network namespace. @default - that of this machine */
   readonly namespace?: NetworkNamespace | undefined;
 }

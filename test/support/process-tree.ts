@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 
-export interface TreeProcess {
+interface TreeProcess {
   readonly pid: number;
   /** Name of the program, at most 15 characters on Linux. */
   readonly name: string;

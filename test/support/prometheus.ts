@@ -10,7 +10,7 @@ import { Reaper } from "./reaper";
 import { temporaryFolder } from "./temporary-folder";
 import { LIFETIME_MS, WAIT } from "./timeouts";
 
-export type Labels = Readonly<Record<string, string>>;
+type Labels = Readonly<Record<string, string>>;
 
 export interface PrometheusOptions {
   /**

@@ -51,7 +51,7 @@ export interface RawClusterTls {
 }
 
 /** CAs and certificates of a cluster with TLS. */
-export interface RawClusterSecrets {
+interface RawClusterSecrets {
   readonly clientAuthority: TestAuthority;
   readonly peerAuthority: TestAuthority;
   readonly operator: CertificateFiles;

@@ -20,7 +20,7 @@ interface TerraformJson {
   readonly check?: Readonly<Record<string, { readonly assert: readonly Assertion[] }>>;
 }
 
-export interface Assertion {
+interface Assertion {
   readonly condition: string;
   readonly error_message: string;
 }

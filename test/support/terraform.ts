@@ -9,7 +9,7 @@ import { temporaryFolder } from "./temporary-folder";
 import { SLOW_MS } from "./timeouts";
 
 /** A diagnostic of `terraform validate -json`. */
-export interface Diagnostic {
+interface Diagnostic {
   readonly severity: "error" | "warning";
   readonly summary: string;
   readonly detail?: string;
@@ -35,7 +35,7 @@ const NO_WAITS = { VCR_MODE: "REPLAY_ONLY", VCR_PATH: "/nonexistent" } as const;
 const NO_LOGS = { TF_LOG_SDK: "off", TF_LOG_PROVIDER_AWS: "off" } as const;
 
 /** Where Terraform runs, e.g. in a network namespace. */
-export interface TerraformPlace {
+interface TerraformPlace {
   /** The complete environment. */
   readonly env: NodeJS.ProcessEnv;
   /** Wraps a command, so that it runs there. */
@@ -155,7 +155,7 @@ export class Terraform {
   }
 }
 
-export interface TerraformResult {
+interface TerraformResult {
   readonly stdout: string;
   readonly exitCode: number;
 }

@@ -84,11 +84,11 @@ test("certificate: ignores the common name, and a wildcard only matches one labe
 test("certificate: reports all faults, the CA first", async () => {
   expect(await findingsFor({ names: ["a"] }, { now: "2027-01-01", isTrusted: false })).toEqual([
     'failed: is signed by "test CA", not by the given CA',
-    "failed: expired on 2026-04-01 00:00 UTC (275 days ago)",
+    "failed: expired on 2026-04-01 00:00:00 UTC (275 days ago)",
     "failed: is valid for a, not for 127.0.0.1",
   ]);
   expect(await findingsFor({}, { now: "2025-01-01" })).toEqual([
-    "failed: is not valid before 2026-01-01 00:00 UTC (now: 2025-01-01 00:00 UTC)",
+    "failed: is not valid before 2026-01-01 00:00:00 UTC (now: 2025-01-01 00:00:00 UTC)",
   ]);
 });
 

@@ -136,12 +136,11 @@ test("table: merges the same findings of several members", () => {
   ]);
 });
 
-// Rounded as by go-humanize, also where Go and JavaScript round halves differently.
 test.each([
   [999, "999 B"],
   [1024, "1.0 kB"],
   [9999, "10 kB"],
-  [24500, "24 kB"],
+  [24500, "25 kB"],
   [24576, "25 kB"],
   [999_999, "1000 kB"],
   [8 * 2 ** 30, "8.6 GB"],

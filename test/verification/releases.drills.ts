@@ -59,7 +59,7 @@ describe.each(kinds)("$title:", ({ index }) => {
   /** Sends a request to each member. */
   async function ofEach<T>(question: (member: MemberClient) => Promise<T>): Promise<T[]> {
     const members = parseEndpoints({ endpoints: cluster.endpoints }).map(
-      (endpoint) => new MemberClient(endpoint, { callTimeoutMs: () => 10_000, tls: cluster.tls }),
+      (endpoint) => new MemberClient(endpoint, { callTimeoutMs: 10_000, tls: cluster.tls }),
     );
     try {
       return await Promise.all(members.map(question));
@@ -192,7 +192,7 @@ class Load {
   }
 
   static on({ endpoints, tls }: RawCluster): Load {
-    return new Load(openEtcd3(parseEndpoints({ endpoints })[0]!, { tls, leftMs: () => 10_000 }));
+    return new Load(openEtcd3(parseEndpoints({ endpoints })[0]!, { tls, callTimeoutMs: 10_000 }));
   }
 
   private async write(lane: number): Promise<void> {

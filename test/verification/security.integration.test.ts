@@ -82,7 +82,7 @@ test("verify: every security check that cannot finish warns, and fails with `str
 test("full-access: fails --strict with more than 200 users, and its advice lists them", async () => {
   const cluster = await start({ size: 1 });
   const [endpoint] = parseEndpoints({ endpoints: cluster.endpoints });
-  const client = new MemberClient(endpoint!, { tls: cluster.tls, callTimeoutMs: () => 20_000 });
+  const client = new MemberClient(endpoint!, { tls: cluster.tls, callTimeoutMs: 20_000 });
   onTestFinished(() => client.close());
   for (let index = 0; index <= 200; index += 1)
     await client.call(({ auth }) => auth.userAdd({ name: `user-${index}`, options: { no_password: true } }));

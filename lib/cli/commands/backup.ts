@@ -1,20 +1,19 @@
 import { backupName } from "../../backups/backup";
-import { formatTime } from "../../backups/select";
 import { renderColumns } from "../../common/columns";
 import { humanizeBytes } from "../../common/messages";
 import { printLine, printNotice } from "../../common/print";
+import { formatTime } from "../../common/time";
 import type { BackupOptions } from "../../operations/backups";
 import type { Io } from "../../project/io";
 import { oneOf } from "../../project/options";
 import type { CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
 import { terminalIo } from "../output/confirm-plan";
 
-type Operations = typeof import("../../operations/backups.js");
+const loadOperations = () => import("../../operations/backups.js");
 
 const NAME_ARGUMENT = ["[name]", "name of the backup (default: the latest one)"] as const;
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   const backup = program
     .command("backup")
     .description("List, take, download and test backups")
@@ -25,33 +24,31 @@ export function declare(program: CliCommand, run: Run): void {
       .examples([`backup ${name} ${example}`])
       .description(description)
       .commonOptions("cluster", "stack");
-  const perform = (work: (operations: Operations, io: Io) => Promise<unknown>): Promise<void> =>
-    run(async (signal) => {
-      await work(await import("../../operations/backups.js"), terminalIo({}, signal));
-    });
 
   subcommand("list", "List the backups, oldest first (default)", "--output json")
     .option("-o, --output <format>", "table or json", "table")
     // Misspelled commands end up here, because this is the default command.
     .allowExcessArguments()
-    .action((options: { output: string }, { args: [word] }: CliCommand) =>
+    .runs((signal, options: { output: string }, { args: [word] }: CliCommand) =>
       word === undefined
-        ? perform((operations, io) => printList(operations, options, io))
+        ? printList(options, terminalIo({}, signal))
         : backup.error(`error: unknown command '${word}'`),
     );
   subcommand("take", "Take a backup now", "--cluster prod.yaml")
     .commonOptions("user", "cert", "key", "callTimeout")
     .option("--without-quorum", "if the quorum is lost, save the data of the most recent member")
-    .action((options: object) => perform((operations, io) => operations.backup(options, io)));
+    .runs(async (signal, options: object) => {
+      const operations = await loadOperations();
+      await operations.backup(options, terminalIo({}, signal));
+    });
   subcommand("get", "Download a backup, and print its path", "--at 14:05Z --to backup.db.gz")
     .argument(...NAME_ARGUMENT)
     .commonOptions("at", "machine")
     .option("--to <path>", "new file, or a folder", ".")
-    .action((name: string | undefined, options: { to: string }) =>
-      perform(async ({ getBackup }, io) =>
-        printLine(await getBackup({ ...options, name }, { ...io, onLine: printNotice })),
-      ),
-    );
+    .runs(async (signal, name: string | undefined, options: { to: string }) => {
+      const { getBackup } = await loadOperations();
+      printLine(await getBackup({ ...options, name }, { ...terminalIo({}, signal), onLine: printNotice }));
+    });
   subcommand(
     "drill",
     "Test a backup by restoring it into a temporary etcd on this machine",
@@ -59,16 +56,14 @@ export function declare(program: CliCommand, run: Run): void {
   )
     .argument(...NAME_ARGUMENT)
     .commonOptions("at", "machine")
-    .action((name: string | undefined, options: object) =>
-      perform(({ drillBackup }, io) => drillBackup({ ...options, name }, io)),
-    );
+    .runs(async (signal, name: string | undefined, options: object) => {
+      const { drillBackup } = await loadOperations();
+      await drillBackup({ ...options, name }, terminalIo({}, signal));
+    });
 }
 
-async function printList(
-  { listBackups }: Operations,
-  options: BackupOptions & { output: string },
-  io: Io,
-): Promise<void> {
+async function printList(options: BackupOptions & { output: string }, io: Io): Promise<void> {
+  const { listBackups } = await loadOperations();
   const format = oneOf("--output", options.output, ["table", "json"]);
   const { location, backups } = await listBackups(options, { ...io, onLine: printNotice });
   const named = backups.map((backup) => ({ name: backupName(backup), ...backup }));

@@ -7,10 +7,9 @@ import type { EndpointOptions } from "../../connection/endpoint-options";
 import { readPassword } from "../../project/credentials";
 import { oneOf } from "../../project/options";
 import type { CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
 import { clientFormats, type ClientFormat } from "../output/client-configuration";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("connect")
     .description("Print the client configuration for an application or etcdctl")
@@ -23,7 +22,7 @@ export function declare(program: CliCommand, run: Run): void {
       "with --output patroni: file with the password to print, or - for stdin",
     )
     .option("-o, --output <format>", "shell, json, kubeadm, kube-apiserver, k3s or patroni", "shell")
-    .action((options: ConnectOptions) => run((signal) => connect(options, signal)))
+    .runs((signal, options: ConnectOptions) => connect(options, signal))
     .examples([
       "connect > etcdctl.sh && . ./etcdctl.sh && etcdctl endpoint health",
       "connect --client my-app --output json",

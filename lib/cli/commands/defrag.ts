@@ -1,9 +1,8 @@
 import type { DefragOptions } from "../../operations/defrag";
 import type { CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
 import { terminalIo } from "../output/confirm-plan";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("defrag")
     .description("Defragment the database of every member, one at a time")
@@ -22,10 +21,8 @@ members are checked and defragmented. A load balancer leads to only one, so the 
       "accept that short leases expire and, except locally, an outage with one or two members",
     )
     .commonOptions("noLock")
-    .action((options: DefragOptions) =>
-      run(async (signal) => {
-        const { defrag } = await import("../../operations/defrag.js");
-        await defrag(options, terminalIo({}, signal));
-      }),
-    );
+    .runs(async (signal, options: DefragOptions) => {
+      const { defrag } = await import("../../operations/defrag.js");
+      await defrag(options, terminalIo({}, signal));
+    });
 }

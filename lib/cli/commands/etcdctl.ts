@@ -1,9 +1,8 @@
 import { UsageError } from "../../common/errors";
 import type { EtcdctlOptions } from "../../operations/etcdctl";
 import { ENDPOINTS_HELP, type CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("etcdctl [arguments...]")
     .description("Run etcdctl with the endpoints and certificates of the cluster")
@@ -14,13 +13,11 @@ export function declare(program: CliCommand, run: Run): void {
     .passThroughOptions()
     // etcdctl accepts its flags before the subcommand, too: `etcdctl -w json member list`.
     .allowUnknownOption()
-    .action((args: string[], options: EtcdctlOptions, command: CliCommand) =>
-      run(async (signal) => {
-        refuseLateOptions(args, command);
-        const { runEtcdctl } = await import("../../operations/etcdctl.js");
-        return runEtcdctl(args, options, signal);
-      }),
-    )
+    .runs(async (signal, args: string[], options: EtcdctlOptions, command: CliCommand) => {
+      refuseLateOptions(args, command);
+      const { runEtcdctl } = await import("../../operations/etcdctl.js");
+      return runEtcdctl(args, options, signal);
+    })
     .examples(
       [
         "etcdctl put /app/colour green",

@@ -1,6 +1,6 @@
 import { Option } from "commander";
 import { prefixRange, ROOT } from "../../client";
-import { commandFor } from "../../common/advice";
+import { commandFor, quotedCommand } from "../../common/advice";
 import { allOf, UsageError } from "../../common/errors";
 import { joinAnd, oneLine } from "../../common/messages";
 import { printLine, printWarning } from "../../common/print";
@@ -19,10 +19,9 @@ import { accessWords, permissionTable, rangeWords, textOf } from "../../operatio
 import { readPassword } from "../../project/credentials";
 import { oneOf } from "../../project/options";
 import { repeated, type CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("grant [user]")
     .description("Grant, revoke and list the permissions of etcd users")
@@ -45,9 +44,7 @@ export function declare(program: CliCommand, run: Run): void {
       ]),
     )
     .option("-o, --output <format>", "table or json", "table")
-    .action((user: string | undefined, options: GrantOptions) =>
-      run((signal) => grant(user, options, signal)),
-    )
+    .runs((signal, user: string | undefined, options: GrantOptions) => grant(user, options, signal))
     .connectionOptions(
       [
         "grant my-app --prefix /micro/user-srv/ --read --write",
@@ -173,7 +170,10 @@ function renderText({ steps, users, fullAccess }: GrantReport, name = ""): strin
   if (lines.length > 0) lines.push("");
   lines.push(permissionTable(users));
 
-  const withFullAccess = joinAnd(fullAccess.map(({ user }) => oneLine(user)));
+  const withFullAccess =
+    fullAccess === undefined
+      ? `not checked among so many users; to list them, run ${quotedCommand("grant")}`
+      : joinAnd(fullAccess.map((user) => oneLine(user)));
   if (withFullAccess !== "") lines.push("", `users with full access: ${withFullAccess}`);
   return lines.join("\n");
 }
@@ -217,7 +217,7 @@ function renderJson({ isAuthEnabled, steps, users, fullAccess }: GrantReport, na
         permissions.map((permission) => ({ role, ...permissionJson(permission) })),
       ),
     })),
-    fullAccess: fullAccess.map(({ user }) => user),
+    fullAccess: fullAccess ?? null,
   };
   return JSON.stringify(report, null, 2);
 }

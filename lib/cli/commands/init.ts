@@ -3,16 +3,15 @@ import { TRAITS } from "../../cluster/traits";
 import { printLine } from "../../common/print";
 import { oneOf } from "../../project/options";
 import type { CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("init")
     .description("Write cluster.yaml for a new cluster")
     .argument("[name]", "name of the cluster", "demo")
     .option("-t, --target <target>", "aws, ssh or local", "local")
-    .action((name: string, options: { target: string }) =>
-      run(() => initialize(name, oneOf("--target", options.target, TARGETS))),
+    .runs((_, name: string, options: { target: string }) =>
+      initialize(name, oneOf("--target", options.target, TARGETS)),
     )
     .examples(["init", "init --target ssh prod", "init --target aws locks"]);
 }

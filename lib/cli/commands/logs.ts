@@ -2,10 +2,9 @@ import { once } from "node:events";
 import { printLine, printWarning } from "../../common/print";
 import type { LogsOptions } from "../../operations/logs";
 import type { CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
 import { untilOutputCloses } from "../output/terminal";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("logs")
     .description("Print etcd's log")
@@ -20,10 +19,8 @@ export function declare(program: CliCommand, run: Run): void {
       ["logs", "logs etcd-1 --follow", "logs --since 2h"],
       "\nFor AWS, prints the commands that show the log and the console.\n",
     )
-    .action((member: string | undefined, options: LogsOptions) =>
-      run((interruption) =>
-        untilOutputCloses(interruption, (signal) => print({ ...options, member }, signal)),
-      ),
+    .runs((interruption, member: string | undefined, options: LogsOptions) =>
+      untilOutputCloses(interruption, (signal) => print({ ...options, member }, signal)),
     );
 }
 

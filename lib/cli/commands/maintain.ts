@@ -2,10 +2,10 @@ import { printLine, printNotice, withoutRepeatedNotices } from "../../common/pri
 import type { MaintainOptions, MaintenanceTask } from "../../operations/maintain";
 import { oneOf } from "../../project/options";
 import type { CliCommand } from "../common-options";
-import { EXIT, type Run } from "../exit-codes";
+import { EXIT } from "../exit-codes";
 import { terminalIo } from "../output/confirm-plan";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("maintain")
     .description("Renew certificates, defragment, test the latest backup and verify; run it every night")
@@ -22,17 +22,15 @@ If the definition has etcd.release, it also looks for a newer patch at etcd.down
     .option("--strict", "treat all warnings, including a newer etcd patch, as failures")
     .option("-o, --output <format>", "table or json", "table")
     .commonOptions("noLock")
-    .action(({ output, ...options }: MaintainOptions & { output: string }) =>
-      run(async (signal) => {
-        const isJson = oneOf("--output", output, ["table", "json"]) === "json";
-        const { maintain } = await import("../../operations/maintain.js");
-        const io = { ...terminalIo({}, signal), onLine: printNotice, onTask: isJson ? undefined : printTask };
-        const tasks = await withoutRepeatedNotices(() => maintain(options, io));
+    .runs(async (signal, { output, ...options }: MaintainOptions & { output: string }) => {
+      const isJson = oneOf("--output", output, ["table", "json"]) === "json";
+      const { maintain } = await import("../../operations/maintain.js");
+      const io = { ...terminalIo({}, signal), onLine: printNotice, onTask: isJson ? undefined : printTask };
+      const tasks = await withoutRepeatedNotices(() => maintain(options, io));
 
-        if (isJson) printLine(JSON.stringify(tasks, undefined, 2));
-        return tasks.some(({ outcome }) => outcome === "failed") ? EXIT.unhealthy : EXIT.ok;
-      }),
-    );
+      if (isJson) printLine(JSON.stringify(tasks, undefined, 2));
+      return tasks.some(({ outcome }) => outcome === "failed") ? EXIT.unhealthy : EXIT.ok;
+    });
 }
 
 function printTask({ task, outcome, summary, problems, warnings }: MaintenanceTask): void {

@@ -1,7 +1,6 @@
 import { printLine } from "../../common/print";
 import type { MonitoringOptions } from "../../operations/monitoring";
 import type { CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
 
 /**
  * IDs of the checks that are too intrusive to run every five minutes for monitoring. The access checks send requests
@@ -9,7 +8,7 @@ import type { Run } from "../exit-codes";
  */
 const SKIPPED_CHECKS = "full-access,gateway-access,client-access,peer-access,same-data";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("monitoring")
     .description("Write a scrape configuration, alert rules and a dashboard")
@@ -17,7 +16,7 @@ export function declare(program: CliCommand, run: Run): void {
     .option("--to <folder>", "folder for the files", "monitoring")
     .option("--node-exporter <host:port>", "node_exporter that serves the file of `verify`", "localhost:9100")
     .option("--runbook-url <url>", "where you publish etcd-runbook.md (default: the written file)")
-    .action((options: MonitoringOptions) => run(() => monitoring(options)))
+    .runs((_, options: MonitoringOptions) => monitoring(options))
     .examples([
       "monitoring",
       "monitoring --runbook-url https://git.example.com/ops/monitoring/etcd-runbook.md",

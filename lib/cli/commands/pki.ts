@@ -17,12 +17,12 @@ import { explicitDefinition, ignoreOwnError, type DefinitionOptions } from "../.
 import { oneOf } from "../../project/options";
 import { EXPIRES_SOON_MS } from "../../x509/facts";
 import { repeated, type CliCommand } from "../common-options";
-import { EXIT, type ExitCode, type Run } from "../exit-codes";
+import { EXIT, type ExitCode } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 import { warnAboutDisabledAuth } from "../output/disabled-auth";
 
 /** Declares the commands that create, list and renew certificates. */
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   const pki = program
     .command("pki")
     .description("Create, list and renew the certificates in pki/")
@@ -38,7 +38,7 @@ export function declare(program: CliCommand, run: Run): void {
     "pki init",
     "pki init --cluster examples/single.yaml",
     "pki init --stack cdktf.out/stacks/platform",
-  ]).action((options: DefinitionOptions) => run((signal) => init(options, signal)));
+  ]).runs((signal, options: DefinitionOptions) => init(options, signal));
 
   command("issue [member...]", "Create certificates for members or applications", [
     "pki issue etcd-0",
@@ -54,11 +54,11 @@ export function declare(program: CliCommand, run: Run): void {
       "--no-common-name",
       "for clients of the HTTP gateway, which log in with a password; needs the running cluster",
     )
-    .action((members: string[], options: IssueOptions) => run((signal) => issue(members, options, signal)));
+    .runs((signal, members: string[], options: IssueOptions) => issue(members, options, signal));
 
   command("list", "List all certificates and when they expire", ["pki list", "pki list --output json"])
     .option("-o, --output <format>", "table or json", "table")
-    .action((options: ListOptions) => run(() => list(options)));
+    .runs((_, options: ListOptions) => list(options));
 
   command(
     "renew [name...]",
@@ -70,7 +70,7 @@ export function declare(program: CliCommand, run: Run): void {
       "renew certificates that expire within this time, e.g. 60d or 12h (default: a third of their life, at most 30d)",
     )
     .option("--all", "renew all certificates except the CAs")
-    .action((names: string[], options: RenewOptions) => run((signal) => renew(names, options, signal)));
+    .runs((signal, names: string[], options: RenewOptions) => renew(names, options, signal));
 
   command("rotate-ca", "Replace both CAs of a running cluster in three steps; each run deploys one step", [
     "pki rotate-ca",
@@ -78,7 +78,7 @@ export function declare(program: CliCommand, run: Run): void {
     .commonOptions("timeout", "user", "allowDowntime")
     .option("-y, --yes", "start and deploy the step without asking for confirmation")
     .commonOptions("verbose", "noLock")
-    .action((options: UpOptions & ConfirmOptions) => run((signal) => rotateCa(options, signal)));
+    .runs((signal, options: UpOptions & ConfirmOptions) => rotateCa(options, signal));
 }
 
 async function rotateCa(options: UpOptions & ConfirmOptions, signal: AbortSignal): Promise<ExitCode> {

@@ -1,11 +1,11 @@
 import { Option } from "commander";
 import { withoutRepeatedNotices } from "../../common/print";
-import type { RestoreOptions } from "../../operations/backups";
+import type { RestoreOptions } from "../../operations/restore";
 import { OPTIONS, type CliCommand } from "../common-options";
-import { EXIT, type Run } from "../exit-codes";
+import { EXIT } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("restore")
     .description("Replace the data of all members with a backup")
@@ -19,19 +19,17 @@ export function declare(program: CliCommand, run: Run): void {
     .option("--without-undo", "do not back up the present data; it stays in the old data directories")
     .commonOptions("dryRun", "noLock")
     .option("-y, --yes", "restore without asking for the cluster's name")
-    .action((options: RestoreOptions & ConfirmOptions & { dryRun?: boolean }) =>
-      run(async (signal) => {
-        const { rehearseRestore, restore } = await import("../../operations/backups.js");
-        const { printOutcome, showWait } = await import("../output/verification.js");
-        const io = { ...terminalIo(options, signal), showWait };
+    .runs(async (signal, options: RestoreOptions & ConfirmOptions & { dryRun?: boolean }) => {
+      const { rehearseRestore, restore } = await import("../../operations/restore.js");
+      const { printOutcome, showWait } = await import("../output/verification.js");
+      const io = { ...terminalIo(options, signal), showWait };
 
-        if (options.dryRun !== true) {
-          return printOutcome(await withoutRepeatedNotices(() => restore(options, io)));
-        }
-        await rehearseRestore(options, io);
-        return EXIT.ok;
-      }),
-    )
+      if (options.dryRun !== true) {
+        return printOutcome(await withoutRepeatedNotices(() => restore(options, io)));
+      }
+      await rehearseRestore(options, io);
+      return EXIT.ok;
+    })
     .examples(
       ["restore", "restore --at 14:05Z", "restore --from snapshot.db"],
       `

@@ -1,14 +1,13 @@
 import { UsageError } from "../../common/errors";
 import type { RollOptions } from "../../operations/up";
 import type { CliCommand } from "../common-options";
-import type { Run } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
 interface RollCommandOptions extends RollOptions, ConfirmOptions {
   readonly all?: boolean | undefined;
 }
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("roll")
     .description("Restart members one at a time; on AWS, replace their instances")
@@ -16,9 +15,7 @@ export function declare(program: CliCommand, run: Run): void {
     .option("--all", "all members")
     .commonOptions("cluster", "stack")
     .commonOptions("timeout", "user", "dryRun", "allowDowntime", "noLock", "yes", "verbose")
-    .action((members: string[], options: RollCommandOptions) =>
-      run((signal) => roll(members, options, signal)),
-    )
+    .runs((signal, members: string[], options: RollCommandOptions) => roll(members, options, signal))
     .examples(
       ["roll etcd-1", "roll --all", "roll", "roll --stack cdktf.out/stacks/platform"],
       `

@@ -9,7 +9,7 @@ import { runCommand } from "../../operations/run-command";
 import { followServices, withRegistry, type WatchRecord } from "../../operations/services";
 import { durationMs, oneOf } from "../../project/options";
 import { repeated, type CliCommand } from "../common-options";
-import { EXIT, type ExitCode, type Run } from "../exit-codes";
+import { EXIT, type ExitCode } from "../exit-codes";
 import {
   logRegistration,
   logWithdrawal,
@@ -22,7 +22,7 @@ import {
 import { terminalOf, untilOutputCloses } from "../output/terminal";
 
 /** Declares the service discovery commands: `services register`, `services list` and `services watch`. */
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   const services = program
     .command("services")
     .description("Register, list and watch services")
@@ -66,8 +66,8 @@ command, signals are forwarded to it, and its exit code is returned.
       repeated,
     )
     .option("--ttl <duration>", "how long a crashed instance stays listed, at least 5s (default: 15s)")
-    .action((service: string, words: string[], options: RegisterOptions) =>
-      run((signal) => register(service, words, options, signal)),
+    .runs((signal, service: string, words: string[], options: RegisterOptions) =>
+      register(service, words, options, signal),
     );
 
   command("list [service]", "List the instances of one service, or of all", [
@@ -75,7 +75,7 @@ command, signals are forwarded to it, and its exit code is returned.
     "services list user-srv/login --output json",
   ])
     .option("-o, --output <format>", "table or json", "table")
-    .action((name: string | undefined, options: ListOptions) => run((signal) => list(name, options, signal)));
+    .runs((signal, name: string | undefined, options: ListOptions) => list(name, options, signal));
 
   command(
     "watch [service]",
@@ -84,9 +84,7 @@ command, signals are forwarded to it, and its exit code is returned.
     "\nPrints a line for each change. If no member responds, it reports that the list is stale; exits with\ncode 1 if the list is stale when you stop watching.\n",
   )
     .option("-o, --output <format>", "text, or json with one object per line", "text")
-    .action((name: string | undefined, options: ListOptions) =>
-      run((signal) => watch(name, options, signal)),
-    );
+    .runs((signal, name: string | undefined, options: ListOptions) => watch(name, options, signal));
 }
 
 interface LayoutOptions extends ConnectionOptions {

@@ -5,16 +5,16 @@ import { status as readStatus } from "../../verification";
 import { renderStatusJson } from "../../verification/printers/json";
 import { renderStatusTable } from "../../verification/printers/status-table";
 import type { CliCommand } from "../common-options";
-import { EXIT, type ExitCode, type Run } from "../exit-codes";
+import { EXIT, type ExitCode } from "../exit-codes";
 import { terminalOf } from "../output/terminal";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("status")
     .description("Print the status of every member")
     .connectionOptions(["status", "status --endpoints http://127.0.0.1:2379 --output json"])
     .option("-o, --output <format>", "table or json", "table")
-    .action((options: StatusOptions) => run((signal) => status(options, signal)));
+    .runs((signal, options: StatusOptions) => status(options, signal));
 }
 
 interface StatusOptions extends ConnectionOptions {

@@ -7,10 +7,10 @@ import type { UpOptions } from "../../operations/up";
 import { oneOf } from "../../project/options";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
 import type { CliCommand } from "../common-options";
-import { EXIT, type Run } from "../exit-codes";
+import { EXIT } from "../exit-codes";
 import { terminalIo, type ConfirmOptions } from "../output/confirm-plan";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("up")
     .description("Deploy the cluster and verify it")
@@ -24,7 +24,7 @@ export function declare(program: CliCommand, run: Run): void {
     .commonOptions("user", "dryRun")
     .option("-o, --output <format>", "with --dry-run: text or json", "text")
     .commonOptions("allowDowntime", "noLock", "yes", "verbose")
-    .action((options: UpCommandOptions) => run((signal) => up(options, signal)))
+    .runs((signal, options: UpCommandOptions) => up(options, signal))
     .examples(["up", "up --cluster examples/local.yaml", "up --dry-run --output json"]);
 }
 

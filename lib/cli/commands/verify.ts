@@ -10,11 +10,11 @@ import type { VerifyOptions } from "../../verification";
 import { authSetting } from "../../verification/checks/authentication";
 import { formats } from "../../verification/printers";
 import { repeated, type CliCommand } from "../common-options";
-import { EXIT, type ExitCode, type Run } from "../exit-codes";
+import { EXIT, type ExitCode } from "../exit-codes";
 import { parseReportFiles, reportFailedRun, writeReports } from "../output/report-files";
 import { printVerification, showWait } from "../output/verification";
 
-export function declare(program: CliCommand, run: Run): void {
+export function declare(program: CliCommand): void {
   program
     .command("verify")
     .description("Check the health of every member")
@@ -49,7 +49,7 @@ export function declare(program: CliCommand, run: Run): void {
         "for Terraform: implies --wait, ignores ETCDCTL_* variables, and enables authentication in an unused cluster",
       ).hideHelp(),
     )
-    .action((options: VerifyCommandOptions) => run((signal) => verify(options, signal)));
+    .runs((signal, options: VerifyCommandOptions) => verify(options, signal));
 }
 
 interface VerifyCommandOptions extends Omit<VerifyClusterOptions, "checks" | "skip" | "waitMs"> {

@@ -37,8 +37,7 @@ async function ask(
   expected?: string,
 ): Promise<void> {
   if (yes) return;
-  // Undefined if it is not a terminal, although the type does not include it.
-  if ((process.stdin.isTTY as boolean | undefined) !== true) {
+  if (!process.stdin.isTTY) {
     throw new UsageError("cannot ask for confirmation: standard input is not a terminal", {
       remedy: "to continue without a question, run the same command with --yes",
     });
@@ -69,7 +68,7 @@ const ACTIONS = [
 const MAX_NAMES = 3;
 
 /** Formats a Terraform plan as a table, with a row for each action and type of resource. */
-export function renderPlan(changes: readonly PlannedChange[], color: boolean): string {
+function renderPlan(changes: readonly PlannedChange[], color: boolean): string {
   const { bold, red } = createColors(color);
   const rows = ACTIONS.flatMap(({ action, label, isDestructive }) => {
     const affected = changes.filter((change) => change.action === action);

@@ -16,13 +16,12 @@ export function terminalOf(
   stream: Pick<NodeJS.WriteStream, "isTTY" | "columns">,
   env: NodeJS.ProcessEnv = process.env,
 ): Terminal {
-  // Undefined for other streams, although the type does not include it.
-  const isTerminal = (stream.isTTY as boolean | undefined) === true;
-  const isDumb = env["TERM"] === "dumb";
+  // `isTTY` is undefined for other streams, although the type does not include it.
+  const canRedraw = stream.isTTY ? env["TERM"] !== "dumb" : false;
   return {
-    color: wantsColor(env) ?? (isTerminal && !isDumb),
-    columns: isTerminal ? stream.columns : undefined,
-    canRedraw: isTerminal && !isDumb,
+    color: wantsColor(env) ?? canRedraw,
+    columns: stream.isTTY ? stream.columns : undefined,
+    canRedraw,
   };
 }
 
@@ -39,13 +38,9 @@ const SHOW_CURSOR = "\u001b[?25h";
 const CUT_LINES = "\u001b[?7l";
 const WRAP_LINES = "\u001b[?7h";
 const ERASE_LINE_END = "\u001b[K";
-const ERASE_BELOW = "\u001b[J";
-const up = (rows: number): string => (rows > 0 ? `\u001b[${rows}A` : "");
 
-/** Returns the terminal's height in rows, or 24 (a VT100) if it reports 0, as serial consoles and `script` do. */
-function rowsOf({ rows }: Pick<NodeJS.WriteStream, "rows">): number {
-  return rows > 0 ? rows : 24;
-}
+/** The height of a VT100, for terminals that report 0 rows, as serial consoles and `script` do. */
+const DEFAULT_ROWS = 24;
 
 /**
  * A block of terminal lines that is redrawn in place, e.g. to show progress. Nothing else may be printed between `draw`
@@ -68,18 +63,18 @@ export class LiveLines {
       // Shows the cursor again if the program exits early.
       process.once("exit", this.restore);
     }
-    const shown = lines.slice(0, Math.max(1, rowsOf(this.stream) - 1));
-    const text = shown.map((line) => `${line}${ERASE_LINE_END}\n`).join("");
-    this.stream.write(`\r${up(this.rows)}${text}${ERASE_BELOW}`);
+    const shown = lines.slice(0, Math.max(1, (this.stream.rows || DEFAULT_ROWS) - 1));
+    this.stream.moveCursor(0, -this.rows);
+    this.stream.write(`\r${shown.map((line) => `${line}${ERASE_LINE_END}\n`).join("")}`);
+    this.stream.clearScreenDown();
     this.rows = shown.length;
   }
 
   /** Erases the drawn lines from the terminal, and shows the cursor again. */
   clear(): void {
     if (!this.isDrawing) return;
-    this.stream.write(`\r${up(this.rows)}${ERASE_BELOW}`);
+    this.draw([]);
     this.isDrawing = false;
-    this.rows = 0;
     process.off("exit", this.restore);
     this.restore();
   }

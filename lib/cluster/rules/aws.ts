@@ -10,6 +10,9 @@ import { duplicatesAt, issueAt, type Rule } from "./rule";
  */
 const LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 
+/** https://docs.aws.amazon.com/AmazonS3/latest/userguide/bucketnamingrules.html */
+const MAX_BUCKET_NAME = 63;
+
 /** Validation rules for the definition's EC2 instances, S3 buckets, IAM policies and DNS names. */
 export const awsRules: readonly Rule[] = [
   function* memberNamesAsDnsLabels(definition) {
@@ -22,6 +25,19 @@ export const awsRules: readonly Rule[] = [
           `use e.g. "${toDnsLabel(name)}", or remove aws.dns`,
         );
       }
+    }
+  },
+  // Terraform would only refuse the name in the middle of a deploy, because it contains the account.
+  function* bucketNameLength({ name, aws }) {
+    if (aws === undefined || aws.bucket.name !== undefined) return;
+    const excess =
+      defaultBucketName(name, "0".repeat(ACCOUNT_ID_LENGTH), aws.region).length - MAX_BUCKET_NAME;
+    if (excess > 0) {
+      yield issueAt(
+        "name",
+        `must have at most ${name.length - excess} characters to fit in the name of a bucket in ${aws.region}`,
+        "shorten it, or set aws.bucket.name",
+      );
     }
   },
   function* separateStateBucket({ name, aws }) {

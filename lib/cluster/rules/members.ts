@@ -28,7 +28,7 @@ export const memberRules: readonly Rule[] = [
       }
     }
   },
-  function* addressInSubnet(definition) {
+  function* addressAvailableInSubnet(definition) {
     for (const { address, text, subnet, range, place } of givenAddresses(definition)) {
       if (!contains(range, address)) {
         yield issueAt(
@@ -36,12 +36,7 @@ export const memberRules: readonly Rule[] = [
           `must be in one of the subnets, got "${text}"`,
           `use an address in ${subnet}, or remove it`,
         );
-      }
-    }
-  },
-  function* addressNotReserved(definition) {
-    for (const { address, text, subnet, range, place } of givenAddresses(definition)) {
-      if (isReservedByAws(range, address)) {
+      } else if (isReservedByAws(range, address)) {
         yield issueAt(
           place,
           `must not be an address that AWS reserves in ${subnet}, got "${text}"`,

@@ -1,6 +1,16 @@
 import type * as z from "zod";
 import { formatDuration } from "../units";
-import { boolean, compactionRetention, duration, integer, listOf, oneOf, size, text } from "../value-types";
+import {
+  boolean,
+  compactionRetention,
+  duration,
+  integer,
+  listOf,
+  milliseconds,
+  oneOf,
+  size,
+  text,
+} from "../value-types";
 import { durationSetting, promotedVariable, setting, variable, variableThenGate } from "./row";
 
 /**
@@ -58,14 +68,16 @@ export const SETTINGS = {
   // Raft: elections, membership and the log
 
   /** Time between the leader's heartbeats. Set it to about the round-trip time between members. @default "100ms" */
-  heartbeatInterval: setting("ETCD_HEARTBEAT_INTERVAL", duration({ min: 1 }), { ownDefault: 100 }),
+  heartbeatInterval: setting("ETCD_HEARTBEAT_INTERVAL", milliseconds({ min: 1 }), { ownDefault: 100 }),
   /**
    * Time without a heartbeat after which a follower starts an election: at least 5 heartbeats, recommended 10
    * round trips, at most 50 s.
    * @default "1s"
    */
   // maxElectionMs in embed/config.go
-  electionTimeout: setting("ETCD_ELECTION_TIMEOUT", duration({ min: 1, max: 50_000 }), { ownDefault: 1000 }),
+  electionTimeout: setting("ETCD_ELECTION_TIMEOUT", milliseconds({ min: 1, max: 50_000 }), {
+    ownDefault: 1000,
+  }),
   /** Shorten a starting member's first election timeout. Disable it for multi-region clusters. @default true */
   initialElectionTickAdvance: setting("ETCD_INITIAL_ELECTION_TICK_ADVANCE", boolean()),
   /**
@@ -97,13 +109,15 @@ export const SETTINGS = {
 
   // Storage: size, history and corruption checks
 
-  // The minimum catches a forgotten unit.
+  // The limits catch a wrong unit. etcd maps the whole quota into memory.
   /**
    * Database size at which the NOSPACE alarm stops writes. It must fit in memory. etcd logs a warning above 8GiB.
    * @default "2GiB"
    * @see https://etcd.io/docs/v3.6/dev-guide/limit/
    */
-  quotaBackendBytes: setting("ETCD_QUOTA_BACKEND_BYTES", size({ min: 2 ** 20 }), { ownDefault: 2 * 2 ** 30 }),
+  quotaBackendBytes: setting("ETCD_QUOTA_BACKEND_BYTES", size({ min: 2 ** 20, max: 2 ** 40 }), {
+    ownDefault: 2 * 2 ** 30,
+  }),
   /**
    * Whether `autoCompactionRetention` is a duration (`periodic`) or a number of revisions (`revision`).
    * @default "periodic"
@@ -176,13 +190,15 @@ export const SETTINGS = {
    * @default "1.5MiB"
    * @see https://etcd.io/docs/v3.6/dev-guide/limit/
    */
-  maxRequestBytes: setting("ETCD_MAX_REQUEST_BYTES", size({ min: 1 })),
+  // The minimum catches a forgotten MiB or KiB. With a few bytes, etcd refuses even the requests of `verify`.
+  maxRequestBytes: setting("ETCD_MAX_REQUEST_BYTES", size({ min: 16 * 2 ** 10 })),
   /** Maximum number of operations in a transaction. @default 128 */
   maxTxnOps: setting("ETCD_MAX_TXN_OPS", integer({ min: 1 })),
   /** Maximum number of concurrent streams of a client connection. @default 4294967295 */
+  // Our commands send requests in parallel. https://www.rfc-editor.org/rfc/rfc9113#section-6.5.2 recommends 100.
   maxConcurrentStreams: setting(
     variable("ETCD_MAX_CONCURRENT_STREAMS", "3.5.5"),
-    integer({ min: 1, max: 2 ** 32 - 1 }),
+    integer({ min: 100, max: 2 ** 32 - 1 }),
   ),
   /** Minimum time that a client must wait between gRPC keepalive pings. Ignored with TLS. @default "5s" */
   grpcKeepaliveMinTime: durationSetting("ETCD_GRPC_KEEPALIVE_MIN_TIME"),
@@ -254,6 +270,7 @@ export const SETTINGS = {
     ),
   ),
   /** TTL of etcd's `simple` authentication tokens, rounded up to seconds. @default "5m" */
+  // It needs a unit, although etcd's flag is in seconds: a plain number in an existing definition means milliseconds.
   authTokenTtl: setting("ETCD_AUTH_TOKEN_TTL", duration({ min: 1000 }), {
     format: (ms) => String(Math.ceil(ms / 1000)),
   }),

@@ -9,13 +9,6 @@ import { projectFolder } from "../cli-command";
 import { addLocal, hclString, escapeTemplate, addExpressionLocal, addListLocal } from "../hcl-string";
 import { lacksLocalKey, isPlanned, NOT_FOUND, plannedFiles, tlsObjectId } from "../resources/bucket-objects";
 
-interface CheckedMembers {
-  /** The members' constructs, by name. Each contains the member's S3 objects. */
-  readonly members: ReadonlyMap<string, Construct>;
-  /** Terraform expression for a list of hashes of the CA certificates that the EC2 instances were launched with. */
-  readonly deployedCaDigests: string;
-}
-
 const NO_DIGEST = '"none"';
 
 function digestOf(scope: Construct, ...files: readonly string[]): string {
@@ -38,11 +31,16 @@ export function caDigest(scope: Construct, cluster: AwsCluster): string {
 /**
  * Adds preconditions that fail the Terraform plan if certificates from `cdktf-etcd pki` are missing or unusable, e.g.
  * expired. The preconditions report all problems at once, and do not block `destroy`.
+ *
+ * @param members the members' constructs, by name. Each contains the member's S3 objects.
+ * @param deployedCaDigests Terraform expression for a list of hashes of the CA certificates that the EC2 instances were
+ *   launched with
  */
 export function addCertificateCheck(
   scope: Construct,
   cluster: AwsCluster,
-  { members, deployedCaDigests }: CheckedMembers,
+  members: ReadonlyMap<string, Construct>,
+  deployedCaDigests: string,
 ): void {
   const { name, tls } = cluster;
   const [first] = members.values();
@@ -157,7 +155,7 @@ function addFileChecks(scope: Construct, cluster: AwsCluster, members: ReadonlyM
       missing.push(fileIf(`!fileexists(${path(files[ca])})`, files[ca]));
       missing.push(fileIf(`!${hasCertificate}`, files[certificate]));
 
-      if (!lacksLocalKey(scope, key, files)) continue;
+      if (!lacksLocalKey(scope, files[key])) continue;
       const isChanged = addExpressionLocal(
         member,
         `${tlsObjectId(certificate)}_changed`,

@@ -104,7 +104,7 @@ export class DeployedMembers extends Construct {
     // Conditions need a block. This one sends no request, and does not depend on resources whose plan may fail.
     new DataAwsPartition(this, "members", {
       lifecycle: {
-        precondition: [this.addAddressCheck(), this.addTerminatedMemberCheck(), this.addReleaseCheck()],
+        precondition: [this.addAddressCheck(), this.addTerminatedMemberCheck(names), this.addReleaseCheck()],
       },
     });
 
@@ -158,7 +158,7 @@ export class DeployedMembers extends Construct {
    * Returns a precondition that fails the Terraform plan if a member was deleted from the definition after its EC2
    * instance was terminated. Such a member still counts toward the quorum, so it must be removed from etcd first.
    */
-  private addTerminatedMemberCheck(): Precondition {
+  private addTerminatedMemberCheck(names: string[]): Precondition {
     const addLookup = (id: string, name: string, values: string[]): string => {
       const filter = [
         { name: `tag:${CLUSTER_TAG}`, values: [this.cluster.name] },
@@ -169,7 +169,6 @@ export class DeployedMembers extends Construct {
 
     // A member without an instance is found by its network interface.
     const all = addLookup("interfaces", "tag-key", [MEMBER_TAG]);
-    const names = this.cluster.members.map(({ name }) => name);
     const defined = addLookup("defined_interfaces", `tag:${MEMBER_TAG}`, names);
     const interfaces = addExpressionLocal(
       this,

@@ -63,7 +63,7 @@ export function addMemberObjects(
     addTlsObject(scope, tlsObjectId(name), storage, {
       key: `${memberPrefix(member)}${name}`,
       file: files[name],
-      lacksLocalKey: lacksLocalKey(scope, name, files),
+      lacksLocalKey: lacksLocalKey(scope, files[name]),
     }),
   );
   return [...certificates, dataVolume];
@@ -130,14 +130,10 @@ export function addTlsObject(
 
 /**
  * Whether a certificate's private key file is missing on this machine. In a dry run, false for a key that a real run
- * would have created. `name` can be either the certificate or the key, e.g. `peer.crt` or `peer.key`.
+ * would have created. `file` is the path of either the certificate or the key.
  */
-export function lacksLocalKey(
-  scope: Construct,
-  name: TlsFile,
-  files: Readonly<Record<TlsFile, string>>,
-): boolean {
-  const keyFile = files[name].replace(/\.crt$/, ".key");
+export function lacksLocalKey(scope: Construct, file: string): boolean {
+  const keyFile = file.replace(/\.crt$/, ".key");
   return !existsSync(keyFile) && !isPlanned(scope, keyFile);
 }
 

@@ -102,7 +102,7 @@ export class MemberInstance extends Construct {
       // Stops etcd and unmounts the file system before the volume is attached to another instance.
       stopInstanceBeforeDetaching: true,
     });
-    this.outputs = this.collectOutputs(subnet, settings, this.addRootVolumeLookup());
+    this.outputs = this.addOutputs(subnet, settings);
   }
 
   private addNetworkInterface(props: MemberInstanceProps, subnet: MemberSubnet): NetworkInterface {
@@ -183,18 +183,13 @@ export class MemberInstance extends Construct {
     });
   }
 
-  private addRootVolumeLookup(): DataAwsEbsVolume {
+  /** Returns the member's outputs, and adds the data source that they need. */
+  private addOutputs(subnet: MemberSubnet, settings: InstanceSettings): MemberInstance["outputs"] {
     // The root volume shows the age of the system. Reading the AMI's date would fail once its owner deletes it.
-    return new DataAwsEbsVolume(this, "root_volume", {
+    const rootVolume = new DataAwsEbsVolume(this, "root_volume", {
       filter: [{ name: "volume-id", values: [this.instance.rootBlockDevice.volumeId] }],
     });
-  }
 
-  private collectOutputs(
-    subnet: MemberSubnet,
-    settings: InstanceSettings,
-    rootVolume: DataAwsEbsVolume,
-  ): MemberInstance["outputs"] {
     return {
       installedAt: rootVolume.createTime,
       instanceId: this.instance.id,

@@ -67,10 +67,7 @@ export class ExistingNetwork extends Construct implements Network {
       ]),
     );
     // No policy, because it would also apply to other clients that use these route tables.
-    this.endpoint =
-      routeTableIds.length === 0
-        ? undefined
-        : addS3Endpoint(this, "s3", { cluster, vpcId, routeTableIds: [...routeTableIds] });
+    this.endpoint = routeTableIds.length === 0 ? undefined : addS3Endpoint(this, cluster);
     this.s3PrefixListId =
       this.endpoint?.prefixListId ??
       new DataAwsPrefixList(this, "s3_addresses", { name: s3ServiceName(cluster) }).id;
@@ -78,8 +75,7 @@ export class ExistingNetwork extends Construct implements Network {
 
   subnet(definition: AwsSubnet): MemberSubnet {
     const { cidr, availabilityZone } = definition;
-    const found = this.subnets.get(cidr);
-    if (found === undefined) throw new TypeError(`the subnet ${cidr} is not part of this network`);
+    const found = this.subnets.get(cidr)!;
     const routes = this.endpoint === undefined ? [] : [this.endpoint];
     // Not the ID from the data source: if that was unknown during the plan, Terraform would replace the network
     // interfaces.
@@ -115,25 +111,21 @@ function idOf({ id, cidr }: AwsSubnet): string {
   return id;
 }
 
-interface S3EndpointProps {
-  readonly cluster: AwsCluster;
-  readonly vpcId: string;
-  readonly routeTableIds: string[];
-  /** Endpoint policy that limits which buckets can be reached; see {@link addS3EndpointPolicy}. */
-  readonly policy?: DataAwsIamPolicyDocument | undefined;
-}
-
-/** Adds a gateway endpoint for S3, which is free. */
+/**
+ * Adds a gateway endpoint for S3, which is free, to the route tables of a network.
+ *
+ * @param policy limits which buckets can be reached; see {@link addS3EndpointPolicy}
+ */
 export function addS3Endpoint(
-  scope: Construct,
-  id: string,
-  { cluster, vpcId, routeTableIds, policy }: S3EndpointProps,
+  network: Construct & Pick<Network, "vpcId" | "routeTableIds">,
+  cluster: AwsCluster,
+  policy?: DataAwsIamPolicyDocument,
 ): VpcEndpoint {
-  return new VpcEndpoint(scope, id, {
-    vpcId,
+  return new VpcEndpoint(network, "s3", {
+    vpcId: network.vpcId,
     vpcEndpointType: "Gateway",
     serviceName: s3ServiceName(cluster),
-    routeTableIds,
+    routeTableIds: [...network.routeTableIds],
     ...(policy === undefined ? {} : { policy: policy.json }),
     tags: tagsFor(cluster, `${cluster.name}-s3`),
   });
@@ -150,7 +142,6 @@ function s3ServiceName({ aws }: AwsCluster): string {
  */
 export function addS3EndpointPolicy(
   scope: Construct,
-  id: string,
   { bucketArn }: Storage,
   { aws }: AwsCluster,
   account: Account,
@@ -164,7 +155,7 @@ export function addS3EndpointPolicy(
   // With `aws.rolePolicyArns`, this account's roles can reach all buckets, and only IAM policies limit the access.
   const anyBucket = { sid: "OnlyRolesOfThisAccount", actions: ["s3:*"], resources: ["*"] };
 
-  return new DataAwsIamPolicyDocument(scope, id, {
+  return new DataAwsIamPolicyDocument(scope, "s3_policy", {
     statement: [
       {
         ...(aws.rolePolicyArns.length === 0 ? ownBucket : anyBucket),

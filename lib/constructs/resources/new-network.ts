@@ -67,14 +67,9 @@ export class NewNetwork extends Construct implements Network {
       ]),
     );
 
-    this.endpoint = addS3Endpoint(this, "s3", {
-      cluster,
-      vpcId: vpc.id,
-      routeTableIds: [routes.id],
-      // With internet access, a policy would only block other buckets, such as the repositories of Amazon Linux.
-      policy:
-        internet === "none" ? addS3EndpointPolicy(this, "s3_policy", storage, cluster, account) : undefined,
-    });
+    // With internet access, a policy would only block other buckets, such as the repositories of Amazon Linux.
+    const policy = internet === "none" ? addS3EndpointPolicy(this, storage, cluster, account) : undefined;
+    this.endpoint = addS3Endpoint(this, cluster, policy);
     this.s3PrefixListId = this.endpoint.prefixListId;
     this.internetRoute = this.addInternetRoute(routes, cidr);
   }
@@ -93,8 +88,7 @@ export class NewNetwork extends Construct implements Network {
   }
 
   subnet({ cidr }: AwsSubnet): MemberSubnet {
-    const created = this.subnets.get(cidr);
-    if (created === undefined) throw new TypeError(`the subnet ${cidr} is not part of this network`);
+    const created = this.subnets.get(cidr)!;
     const { id, availabilityZone } = created.subnet;
     const routes = [created.association, this.endpoint, this.internetRoute].filter(
       (route) => route !== undefined,

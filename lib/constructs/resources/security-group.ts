@@ -84,14 +84,8 @@ export class SecurityGroup extends Construct {
     // contain them.
     if (cluster.aws.network.vpcId !== undefined) {
       for (const cidrIpv4 of PRIVATE_RANGES) {
-        this.addEgressRule(
-          `to_${cidrIpv4.replace(/[./]/g, "-")}`,
-          HTTPS_PORT,
-          "VPC endpoints of AWS services",
-          {
-            cidrIpv4,
-          },
-        );
+        const ruleId = `to_${this.nameOf(cidrIpv4)}`;
+        this.addEgressRule(ruleId, HTTPS_PORT, "VPC endpoints of AWS services", { cidrIpv4 });
       }
     }
 

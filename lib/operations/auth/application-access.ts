@@ -1,7 +1,6 @@
 /** The configuration of Kubernetes or Patroni, and what it still needs before it can use the cluster. */
 import { existsSync } from "node:fs";
 import { ROOT } from "../../client";
-import { listMembers } from "../../client/member-status";
 import type { Cluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { checkClientNames, OPERATOR, pkiLayout } from "../../cluster/pki-layout";
@@ -17,7 +16,7 @@ import { clientLeaf } from "../../pki/inventory";
 import type { LeafPlan } from "../../pki/plan";
 import { definitionOf } from "../../project/definition-file";
 import { usersWithPassword } from "./authentication";
-import { listPermissions, passwordCommands, passwordFileOf, prefixOf } from "./grant";
+import { passwordCommands, passwordFileOf, prefixOf, readUserState } from "./grant";
 
 export interface ApplicationConfiguration extends ClientConfiguration {
   /** The key prefixes that the application's user can read and write. @default - unknown */
@@ -141,10 +140,8 @@ function readUser(
   signal: AbortSignal,
 ): Promise<FoundUser | undefined> {
   return withMembers(options, signal, async (client) => {
-    const { isAuthEnabled, users } = await listPermissions(client, undefined, signal);
-    const { user, roles = [] } = users.find((entry) => entry.user === name) ?? {};
-    const exists = user !== undefined;
-    const { member } = await client.hedged(listMembers, { signal });
+    const { member, value } = await client.hedged((member) => readUserState(member, name), { signal });
+    const { isAuthEnabled, userExists: exists, roles } = value;
 
     return {
       name,

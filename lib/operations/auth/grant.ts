@@ -1,13 +1,13 @@
 /** Permissions of etcd's own users on keys. Each user that `grant` creates has one role, of the same name. */
 import { existsSync } from "node:fs";
 import {
+  coverAllKeys,
   isAuthEnabled,
+  MAX_REVIEWED_USERS,
   prefixRange,
   rolesOf,
   ROOT,
-  usersWithFullAccess,
   type ClusterClient,
-  type FullAccess,
   type KeyRange,
   type MemberClient,
 } from "../../client";
@@ -61,8 +61,11 @@ export interface GrantReport {
   readonly isAuthEnabled: boolean;
   readonly steps: readonly GrantStep[];
   readonly users: readonly { readonly user: string; readonly roles: readonly Role[] }[];
-  /** The cluster's etcd users who can write all or nearly all keys. Filtering by user does not affect this list. */
-  readonly fullAccess: readonly FullAccess[];
+  /**
+   * Names of all etcd users who can write all or nearly all keys, even in the report of one user. That report has
+   * `undefined` if the cluster has more than {@link MAX_REVIEWED_USERS} users.
+   */
+  readonly fullAccess: readonly string[] | undefined;
 }
 
 /**
@@ -83,7 +86,7 @@ export async function changePermissions(
   signal: AbortSignal,
 ): Promise<GrantReport> {
   const { name, kind, password } = request;
-  const { member, value: before } = await client.hedged((peer) => readUser(peer, name), { signal });
+  const { member, value: before } = await client.hedged((peer) => readUserState(peer, name), { signal });
 
   if (kind === "revoke" && !before.userExists && !before.roleExists) {
     throw new ExternalError(`user ${name} not found`, {
@@ -174,16 +177,14 @@ export async function listPermissions(
   name: string | undefined,
   signal: AbortSignal,
 ): Promise<GrantReport> {
-  const read = async (member: MemberClient): Promise<GrantReport> => {
-    const names = await readNames(member);
-    if (name !== undefined && !names.users.includes(name)) {
-      throw new ExternalError(`user ${name} not found`, {
-        remedy: `to create it, run: ${commandFor("grant")} ${quoteForShell(name)} --prefix PREFIX --read --write`,
-      });
-    }
-    return readReport(member, names, name);
-  };
-  return (await client.hedged(read, { signal })).value;
+  // Only the names are hedged. Many users take so long to read that every member would get all the requests.
+  const { member, value: names } = await client.hedged(readNames, { signal });
+  if (name !== undefined && !names.users.includes(name)) {
+    throw new ExternalError(`user ${name} not found`, {
+      remedy: `to create it, run: ${commandFor("grant")} ${quoteForShell(name)} --prefix PREFIX --read --write`,
+    });
+  }
+  return readReport(member, names, name);
 }
 
 /**
@@ -192,15 +193,24 @@ export async function listPermissions(
  * @param name the only user to report. @default - all
  */
 async function readReport(member: MemberClient, names: AuthNames, name?: string): Promise<GrantReport> {
-  const users = names.users
-    .filter((user) => name === undefined || user === name)
-    .map(async (user) => ({ user, roles: await readRoles(member, names, user) }));
+  const readsAll = name === undefined || names.users.length <= MAX_REVIEWED_USERS;
+  const users = await Promise.all(
+    names.users
+      .filter((user) => readsAll || user === name)
+      .map(async (user) => ({ user, roles: await readRoles(member, names, user) })),
+  );
+  const fullAccess = users.filter(({ roles }) => hasFullAccess(roles)).map(({ user }) => user);
   return {
     isAuthEnabled: names.isAuthEnabled,
     steps: [],
-    users: await Promise.all(users),
-    fullAccess: await usersWithFullAccess(member, names.users),
+    users: users.filter(({ user }) => name === undefined || user === name),
+    fullAccess: readsAll ? fullAccess : undefined,
   };
+}
+
+function hasFullAccess(roles: readonly Role[]): boolean {
+  const writable = roles.flatMap(({ permissions }) => permissions).filter(({ canWrite }) => canWrite);
+  return roles.some(({ name }) => name === ROOT) || coverAllKeys(writable);
 }
 
 /**
@@ -301,7 +311,7 @@ interface UserState {
   readonly permissions: readonly Permission[];
 }
 
-async function readUser(member: MemberClient, name: string): Promise<UserState> {
+export async function readUserState(member: MemberClient, name: string): Promise<UserState> {
   const names = await readNames(member);
   const userExists = names.users.includes(name);
   const roleExists = names.roles.includes(name);

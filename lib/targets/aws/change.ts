@@ -22,7 +22,7 @@ import { infrastructureChanges, type PlannedMembers } from "./planned-members";
  */
 export type ChangeKind = "up" | "deploy" | "roll" | "removal";
 
-export interface AwsChange {
+interface AwsChange {
   readonly kind: ChangeKind;
   readonly terraform: Terraform;
   readonly plan: Plan;

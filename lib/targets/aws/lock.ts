@@ -1,8 +1,7 @@
 import { randomUUID } from "node:crypto";
-import { pause } from "../../client";
 import { RESTORE_KEYS } from "../../cluster/bucket";
 import { ExternalError } from "../../common/errors";
-import { pollUntil } from "../../common/poll";
+import { pause, pollUntil } from "../../common/poll";
 import type { Progress } from "../../common/print";
 import { lockedBy, runName } from "../lock";
 import { BucketClient, CHECK_NETWORK, isTransient, type BucketAddress } from "./backups/bucket-client";

@@ -1,10 +1,11 @@
 import { AnnotationMetadataEntryType, App } from "cdktf";
-import { readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { stackId, type AwsCluster } from "../../cluster/cluster";
-import { ExternalError, tryOrUndefined } from "../../common/errors";
+import { ExternalError } from "../../common/errors";
 import { ignoreInGit, makePrivateFolder } from "../../common/private-folder";
+import { readInputText } from "../../common/read-input";
 import { PLANNED_FILES } from "../../constructs/resources/bucket-objects";
 import { AwsStack } from "./aws-stack";
 
@@ -48,8 +49,8 @@ export async function synthesizeRun(
 
 /** Reads the optional `cdktf.json`. */
 function readProject(): { readonly output?: string; readonly context?: Record<string, unknown> } {
-  const text = tryOrUndefined(() => readFileSync("cdktf.json", "utf8"));
-  if (text === undefined) return {};
+  if (!existsSync("cdktf.json")) return {};
+  const text = readInputText("cdktf.json");
   try {
     const { output, context } = JSON.parse(text) as ReturnType<typeof readProject>;
     return { ...(typeof output === "string" && { output }), ...(context && { context }) };

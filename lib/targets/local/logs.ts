@@ -1,9 +1,9 @@
 import { createReadStream, existsSync, statSync } from "node:fs";
 import { relative } from "node:path";
-import { readBytes } from "../../backups/database-format";
-import { pause } from "../../client";
 import { ExternalError } from "../../common/errors";
 import { explainSystemError } from "../../common/messages";
+import { pause } from "../../common/poll";
+import { readPart } from "../../common/read-part";
 import type { LogRequest } from "../target";
 
 const POLL_MS = 200;
@@ -25,7 +25,7 @@ export async function* readLog(
     if (since !== undefined && existsSync(`${file}.1`)) yield* createReadStream(`${file}.1`);
 
     let { ino } = statSync(file);
-    let start = since === undefined ? await startOfLast(lastLines, file) : 0;
+    let start = since === undefined ? startOfLast(lastLines, file) : 0;
     do {
       const now = statSync(file, { throwIfNoEntry: false });
       if (now === undefined) continue;
@@ -42,9 +42,9 @@ export async function* readLog(
 }
 
 /** Returns the byte offset at which the last `count` lines of a file begin. Looks back at most `TAIL_BYTES`. */
-async function startOfLast(count: number, file: string): Promise<number> {
+function startOfLast(count: number, file: string): number {
   const start = Math.max(0, statSync(file).size - TAIL_BYTES);
-  const tail = await readBytes(file, start, TAIL_BYTES);
+  const tail = readPart(file, start, TAIL_BYTES);
   const lines = tail.toString("latin1").split(/(?<=\n)/);
   return start + lines.slice(0, -count).join("").length;
 }

@@ -6,12 +6,13 @@ import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../client";
 import { urlHost } from "../../cluster/addresses";
 import type { SshLogin, SshMachine } from "../../cluster/cluster";
 import { sshDestination } from "../../cluster/outputs";
 import { quotedCommand } from "../../common/advice";
-import { ExternalError } from "../../common/errors";
+import { ExternalError, tryOrUndefined } from "../../common/errors";
 import { findOnPath } from "../../common/run-program";
 import type { TunnelFailure } from "../../verification/options";
 import { reportLongWait } from "./long-wait";
@@ -23,7 +24,6 @@ import { reportLongWait } from "./long-wait";
 const MASTER_OPTIONS = [
   "ControlMaster=yes",
   "ControlPersist=no",
-  "ConnectTimeout=15",
   "ServerAliveInterval=5",
   "ServerAliveCountMax=4",
   "ClearAllForwardings=yes",
@@ -43,6 +43,9 @@ const MASTER_COMMAND = `sh -c 'echo ${USER_TAG} $(id -u); exec cat >/dev/null'`;
 
 /** Maximum path length of the temporary folder for SSH sockets, because macOS limits socket paths to 103 bytes. */
 const MAX_TMPDIR_LENGTH = 60;
+
+/** Longest time for which the other logins wait for the first one, whose machine may be dead. */
+const HEAD_START_MS = 1000;
 
 const asOptions = (options: readonly string[]): string[] => options.flatMap((option) => ["-o", option]);
 
@@ -64,6 +67,7 @@ export class SshConnection {
   private server: Server | undefined;
   private clientPort: number | undefined;
   private errors = "";
+  private isOpen = false;
 
   private constructor(
     readonly machine: SshMachine,
@@ -105,15 +109,43 @@ export class SshConnection {
       .filter(({ address }) => !all.has(address))
       .map((machine) => new SshConnection(machine, login));
     for (const connection of connections) all.set(connection.machine.address, connection);
-    await Promise.all(connections.map((connection) => connection.open(false, signal, onLine)));
+    await SshConnection.openSilently(connections, signal, onLine);
 
+    const asksAll = connections[0]?.needsPrompt === true;
     for (const connection of connections) {
-      const canAsk = /Permission denied|Host key verification failed/.test(connection.errors);
-      if (connection.failure !== undefined && canAsk && process.stdin.isTTY) {
-        await connection.open(true, signal);
-      }
+      if (!connection.isOpen && (asksAll || connection.needsPrompt)) await connection.open(true, signal);
     }
     return machines.map(({ address }) => all.get(address)!);
+  }
+
+  /**
+   * Logs in without prompts. If the first login needs one, the others are skipped or ended, because a jump host blocks
+   * this computer after four failed logins: https://man.openbsd.org/sshd_config#PerSourcePenalties
+   */
+  private static async openSilently(
+    [first, ...others]: readonly SshConnection[],
+    signal: AbortSignal,
+    onLine?: (line: string) => void,
+  ): Promise<void> {
+    const firstLogin = first?.open(false, signal, onLine).then(() => {
+      if (first.needsPrompt) others.forEach((other) => other.cancelLogin());
+    });
+    if (process.stdin.isTTY) await Promise.race([firstLogin, sleep(HEAD_START_MS, null, { ref: false })]);
+    if (first?.needsPrompt) return;
+
+    await Promise.all([firstLogin, ...others.map((other) => other.open(false, signal, onLine))]);
+  }
+
+  /** Whether the login has failed, but may succeed with an answer on the terminal. */
+  private get needsPrompt(): boolean {
+    const canAsk = /Permission denied|Host key verification failed/.test(this.errors);
+    return this.failure !== undefined && canAsk && process.stdin.isTTY;
+  }
+
+  /** Ends a silent login that is in progress. Its process group includes the `ssh` for a jump host. */
+  private cancelLogin(): void {
+    const pid = this.master?.pid;
+    if (pid !== undefined && !this.isOpen) tryOrUndefined(() => process.kill(-pid));
   }
 
   private async open(mayAsk: boolean, signal: AbortSignal, onLine?: (line: string) => void): Promise<void> {
@@ -130,7 +162,9 @@ export class SshConnection {
     reportLongWait(master, { label: this.machine.name, idleMarker: USER_TAG, onLine });
 
     const user = await untilPrinted(master, new RegExp(`${USER_TAG} (\\d+)\n`), signal);
-    this.failure = user === undefined ? this.explain() : undefined;
+    this.isOpen = user !== undefined;
+    this.unreachableCause = undefined;
+    this.failure = this.isOpen ? undefined : this.explain();
     this.isRoot = user?.[1] === "0";
     master.once("exit", () => (this.failure ??= CONNECTION_LOST));
   }
@@ -144,6 +178,8 @@ export class SshConnection {
     const batchMode = mayAsk ? "no" : "yes";
     const checking = mayAsk && hostKey === undefined ? "ask" : "yes";
     const options = [`BatchMode=${batchMode}`, `StrictHostKeyChecking=${checking}`];
+    // The timeout includes the time that the user takes to answer the prompt of a jump host.
+    options.push(`ConnectTimeout=${mayAsk ? 60 : 15}`);
 
     if (hostKey !== undefined) {
       const file = join(this.folder, "known_hosts");
@@ -235,15 +271,17 @@ export class SshConnection {
     if (reason.includes("denied")) {
       return {
         message: `login denied: ${reason}`,
-        remedy: `check ssh.user and your key with \`${command}\``,
+        remedy: `check ssh.user and your key with \`${command}\`; without a terminal, unlock the key with ssh-add`,
       };
     }
 
-    this.unreachableCause = reason.split(": ").at(-1);
-    return {
-      message: `not reachable: ${this.unreachableCause}`,
-      remedy: `check \`${command}\`; if the machine is gone, remove the member, or give it another address`,
-    };
+    // The peer UNKNOWN is the `ssh` for a jump host, which also closes the connection if the machine is dead.
+    const dropped = /Connection (closed|reset) by (?!UNKNOWN)\S+ port \d+/.exec(errors)?.[0];
+    const advice = dropped
+      ? "sshd blocks a computer after failed logins, so wait a minute"
+      : "if the machine is gone, remove the member, or give it another address";
+    this.unreachableCause = dropped ?? reason.split(": ").at(-1);
+    return { message: `not reachable: ${this.unreachableCause}`, remedy: `check \`${command}\`; ${advice}` };
   }
 }
 

@@ -41,6 +41,7 @@ type MachineFunction =
   | "reach"
   | "repair_data"
   | "repair_file"
+  | "report_ca"
   | "require_room_to_restart"
   | "send"
   | "send_log"

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import type { ActualMember } from "../../changes/cluster-state";
 import { memberIdInLog } from "../../changes/log-header";
 import { tlsFilesOf, type Member, type SshCluster } from "../../cluster/cluster";
-import { parseRelease, type Architecture } from "../../cluster/etcd-release";
+import { isRelease, type Architecture } from "../../cluster/etcd-release";
 import { memberTlsFiles, pkiLayout, type MemberPurpose } from "../../cluster/pki-layout";
 import { namedSettings } from "../../cluster/settings/named";
 import { tryOrUndefined } from "../../common/errors";
@@ -87,7 +87,7 @@ export function parseInstalled(facts: Facts, dataFolder: string): Installed {
     settings: settingsOf(variables, build, trust, unitChecksum),
     variables,
     build,
-    dataRelease: parseRelease(dataRelease) && dataRelease,
+    dataRelease: isRelease(dataRelease) ? dataRelease : undefined,
     wasReady: started !== undefined,
     databaseBytes: Number(facts["databaseBytes"] ?? 0),
     disk: parseDataDisk(facts),
@@ -172,6 +172,12 @@ export function givenCertificates({ tls }: SshCluster, { machine }: Host): strin
   if (tls === undefined || tls.pkiFolder !== undefined) return [];
   const planes = [tls.client, tls.peer].map((plane) => tlsFilesOf(plane, machine.name));
   return [...new Set(planes.flatMap(({ caFile, certFile, keyFile }) => [caFile, certFile, keyFile]))];
+}
+
+/** Returns the CA files among {@link givenCertificates}. */
+export function givenCaFiles({ tls }: SshCluster, { machine }: Host): string[] {
+  if (tls === undefined || tls.pkiFolder !== undefined) return [];
+  return [...new Set([tls.client, tls.peer].map((plane) => tlsFilesOf(plane, machine.name).caFile))];
 }
 
 /** Returns the paths of the keys in `etcd.settings.authToken`, such as `jwt,pub-key=PATH,priv-key=PATH`. */

@@ -6,18 +6,20 @@ import { neededDiskSpace } from "../../cluster/rules/sizing";
 import { renderColumns } from "../../common/columns";
 import { ExternalError } from "../../common/errors";
 import { counted, DELETE_OLD_DATA, joinAnd } from "../../common/messages";
+import { MAX_INPUT_BYTES } from "../../common/read-input";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { MACHINE } from "../../rendering/machine-layout";
+import { badBlockProblems } from "../../x509/files";
 import { OPEN_CONFIG } from "./config-folder";
 import { conflicts } from "./conflicts";
 import { parseDataDisk } from "./data-disk";
 import { dataFolderProblems } from "./data-folder";
 import type { Fleet } from "./fleet";
-import { lines, type Facts, type Host, type Problem } from "./host";
-import { givenCertificates, installedPaths, type Installed } from "./installation";
+import { lines, type Call, type Facts, type Host, type Problem } from "./host";
+import { givenCaFiles, givenCertificates, installedPaths, type Installed } from "./installation";
 import { addressProblems, lookUp, portsOf, resolveOwn, routeProblems } from "./network";
 
-export interface HostProblem extends Problem {
+interface HostProblem extends Problem {
   readonly host: Host;
 }
 
@@ -106,6 +108,12 @@ async function surveyHost(cluster: SshCluster, host: Host, isNew: boolean): Prom
     ["check_data_folder"],
     ["inspect_disk"],
     ["closed_folders", ...givenCertificates(cluster, host)],
+    ...givenCaFiles(cluster, host).map((file, index): Call => [
+      "report_ca",
+      `ca${index}`,
+      file,
+      MAX_INPUT_BYTES,
+    ]),
     ["listeners", ...portsOf(cluster)],
     ["check_backup_folder", backupFolderOf(cluster).folder],
     ...(isNew ? [["measure_disk", DISK_WRITES] as const] : []),
@@ -125,6 +133,7 @@ function hostProblems(fleet: Fleet, survey: HostSurvey, isNew: boolean, isDryRun
 
   const problems = [
     ...systemProblems(fleet, host, facts),
+    ...caFileProblems(fleet.cluster, host, facts),
     ...addressProblems(fleet, host, facts),
     ...routeProblems(fleet, host, facts, isNew),
     ...found,
@@ -229,6 +238,13 @@ function* systemProblems(fleet: Fleet, host: Host, facts: Facts): Iterable<Probl
       isWarning: true,
     };
   }
+}
+
+/** Reports blocks in the user's own CA files that etcd cannot read. A member would not trust these CAs. */
+function caFileProblems(cluster: SshCluster, host: Host, facts: Facts): Problem[] {
+  return givenCaFiles(cluster, host).flatMap((path, index) =>
+    badBlockProblems({ title: path, path, content: Buffer.from(facts[`ca${index}`] ?? "", "base64") }),
+  );
 }
 
 /** Reports a RAM disk on a new machine. A known machine may need a repair, so there only `verify` reports it. */

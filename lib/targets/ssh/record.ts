@@ -117,7 +117,7 @@ export function parseRecord(text = ""): SshRecord | undefined {
   return tryOrUndefined(() => recordSchema.safeParse(value).data ?? emptyRecord(identitySchema.parse(value)));
 }
 
-export interface ChosenRecord {
+interface ChosenRecord {
   /**
    * The most trustworthy copy of `cdktf-etcd.json`, the file on each machine that lists the cluster's machines and
    * members. Entries that may be forged are left out.

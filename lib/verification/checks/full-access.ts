@@ -3,6 +3,7 @@ import {
   hasPassword,
   isAboutUser,
   isAuthEnabled,
+  MAX_REVIEWED_USERS,
   ROOT,
   settle,
   usersWithFullAccess,
@@ -21,11 +22,6 @@ import {
   type Finding,
 } from "../check";
 
-/**
- * The number of etcd users above which the `full-access` check gives up, because it sends one request per user, and
- * etcd logs each request.
- */
-const MAX_USERS = 200;
 const SKIP = "--skip full-access";
 
 /**
@@ -49,9 +45,9 @@ export const fullAccess: Check = {
     }
 
     const names = await settle(member.call((etcd, options) => etcd.auth.userList(options)));
-    if (names.ok && names.value.users.length > MAX_USERS) {
+    if (names.ok && names.value.users.length > MAX_REVIEWED_USERS) {
       const remedy = `Review them with ${quotedCommand("grant")}, and use ${SKIP}.`;
-      return [unfinished(`more than ${MAX_USERS} users`, remedy)];
+      return [unfinished(`more than ${MAX_REVIEWED_USERS} users`, remedy)];
     }
 
     const found = names.ok ? await settle(usersWithFullAccess(member, names.value.users.toSorted())) : names;

@@ -53,14 +53,11 @@ export function compareMembership(
   const removed = removedMembers(views);
   const isRemoved = ({ endpoint }: { readonly endpoint?: Endpoint | undefined }): boolean =>
     removed.some((finding) => finding.endpoint === endpoint);
-  const compared = views.map(({ endpoint, list }) => ({
-    endpoint,
-    findings: differences(expected, list, facts),
-  }));
+  const merged = mergeViews(views, (list) => differences(expected, list, facts));
 
   const findings = [
     ...removed,
-    ...mergeViews(compared).filter((finding) => !isRemoved(finding)),
+    ...merged.filter((finding) => !isRemoved(finding)),
     ...facts.filter((fact) => !isRemoved(fact)).flatMap((fact) => compareOwnEntry(fact, expected)),
   ];
   return findings.length > 0 ? findings : [passed(`${expected.length} members`)];
@@ -174,11 +171,11 @@ function compareOwnEntry(
 const nameOf = ({ name }: ListedMember): string => (name === "" ? "an unstarted member" : name);
 
 /**
- * Merges the findings of several endpoints into one list without duplicates. A finding that only some endpoints report
- * gets a suffix such as `(according to etcd-1)`.
+ * Checks each endpoint's member list, and merges the findings into one list without duplicates. A finding that only
+ * some endpoints report gets a suffix such as `(according to etcd-1)`.
  */
-function mergeViews(views: readonly { endpoint: Endpoint; findings: readonly Finding[] }[]): Finding[] {
-  const seen = views.flatMap(({ endpoint, findings }) => findings.map((finding) => ({ endpoint, finding })));
+function mergeViews(views: readonly MemberView[], check: (list: MemberView["list"]) => Finding[]): Finding[] {
+  const seen = views.flatMap(({ endpoint, list }) => check(list).map((finding) => ({ endpoint, finding })));
   return [...groupBy(seen, ({ finding }) => finding.reason)].map(([reason, same]) => {
     const labels = same.map(({ endpoint }) => endpoint.label);
     const seenBy = labels.length < views.length ? ` (according to ${joinAnd(labels)})` : "";

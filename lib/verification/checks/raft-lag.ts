@@ -1,5 +1,6 @@
-import { pause, settle } from "../../client";
+import { settle } from "../../client";
 import { getStatus, type MemberStatus } from "../../client/member-status";
+import { pause } from "../../common/poll";
 import {
   checkEach,
   passed,

@@ -5,7 +5,7 @@ import {
   minorVersion,
   newestPinned,
   OLDEST_SUPPORTED_RELEASE,
-  parseRelease,
+  isRelease,
   parseReleaseOrLine,
   parseVersion,
   RELEASE_LINES,
@@ -62,7 +62,7 @@ function adviceToInstall(pinned: string, version: string, oldest: string | undef
   const advice = hasDefinition()
     ? `Run ${up} to install ${pinned}. To keep ${version}, first set etcd.release to it.`
     : `Install ${pinned} and restart the member, one member at a time. Or pin ${version}.`;
-  const isComparable = parseRelease(pinned) !== undefined || LINE.test(pinned);
+  const isComparable = isRelease(pinned) || LINE.test(pinned);
   if (oldest === undefined || !isComparable) return advice;
 
   if (compareReleases(minorVersion(pinned), minorVersion(oldest)) < 0) {
@@ -107,7 +107,7 @@ export const knownReleases: Check = {
 function unfinishedDowngrade(members: readonly { readonly status: MemberStatus }[]): Finding | undefined {
   // etcd ends a downgrade by itself once all members run the target version.
   const [target] = members.flatMap(({ status: { version, downgradeTarget = "" } }) => {
-    const line = parseRelease(downgradeTarget) && minorVersion(downgradeTarget);
+    const line = isRelease(downgradeTarget) ? minorVersion(downgradeTarget) : undefined;
     return line === undefined || version.startsWith(`${line}.`) ? [] : line;
   });
   if (target === undefined) return undefined;

@@ -80,7 +80,7 @@ async function writeAndWatch(
   if (!stream.ok) return requestFailure("watch failed", stream.problem);
 
   try {
-    stream.value.create({ key: Buffer.from(key), watchId: 1 });
+    stream.value.create({ key: Buffer.from(key) });
     const confirmed = await inTime(created);
     const write = await settle(keys.put(client, key));
     if (!write.ok) return requestFailure("write failed", write.problem);

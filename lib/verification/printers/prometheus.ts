@@ -117,7 +117,7 @@ function outcomeSamples({ id, results }: VerificationReport["checks"][number]): 
   const groups = groupBy(results, ({ member, endpoint }) => JSON.stringify([member, endpoint]));
   return [...groups.values()].map((same) => ({
     labels: { check: id, member: same[0].member, endpoint: same[0].endpoint },
-    value: outcomeCodes[worstOutcome(same.map(({ outcome }) => outcome))],
+    value: outcomeCodes[worstOutcome(same)],
   }));
 }
 

@@ -1,6 +1,6 @@
 import type { MemberStatus } from "../../client/member-status";
 import { renderColumns } from "../../common/columns";
-import { humanizeBytes, oneLine } from "../../common/messages";
+import { humanizeBytes } from "../../common/messages";
 import type { EndpointStatus, PrinterOptions } from "../report";
 import { wrap } from "./text";
 
@@ -17,7 +17,7 @@ export function renderStatusTable(
   const remedies = new Set(endpoints.flatMap(({ problem }) => problem?.remedy ?? []));
 
   const lines = [...errors, ...[...remedies].map((remedy) => `→ ${remedy}`)].flatMap((line) =>
-    wrap([{ text: oneLine(line) }], { columns: columns === 0 ? Infinity : columns, first: "", hanging: 2 }),
+    wrap([{ text: line }], { columns: columns === 0 ? Infinity : columns, first: "", hanging: 2 }),
   );
   return [renderMembers(endpoints), ...(lines.length === 0 ? [] : ["", ...lines])].join("\n");
 }

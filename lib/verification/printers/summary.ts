@@ -43,10 +43,9 @@ export function countsOf({ checks, tookMs }: VerificationReport): string {
 
 const worstFirst = ["failed", "warned", "passed"] as const;
 
-/** Returns the worst of several check outcomes: `failed`, else `warned`, else `passed`, else `skipped`. */
-export function worstOutcome(outcomes: Iterable<Outcome>): Outcome {
-  const given = new Set(outcomes);
-  return worstFirst.find((outcome) => given.has(outcome)) ?? "skipped";
+/** Returns the worst outcome of several results: `failed`, else `warned`, else `passed`, else `skipped`. */
+export function worstOutcome(results: readonly CheckResult[]): Outcome {
+  return worstFirst.find((worst) => results.some(({ outcome }) => outcome === worst)) ?? "skipped";
 }
 
 /** A check result that one or more members have in common, merged so that it is printed only once. */
@@ -72,17 +71,12 @@ export function groupResults(results: readonly CheckResult[]): ResultGroup[] {
  * Lists which checks were skipped for which members, and why. Checks with the same members and reason share one entry,
  * so that an unresponsive member is reported once instead of once per check.
  */
-export function groupSkipped(
-  checks: readonly { readonly id: string; readonly results: readonly CheckResult[] }[],
-): { readonly subject: string | undefined; readonly reason: string; readonly checkIds: readonly string[] }[] {
+export function groupSkipped(checks: readonly CheckReport[]): (ResultGroup & { checkIds: string[] })[] {
   const skipped = checks.flatMap(({ id, results }) =>
     groupResults(results.filter(({ outcome }) => outcome === "skipped")).map((group) => ({ id, group })),
   );
   const groups = groupBy(skipped, ({ group }) => JSON.stringify([group.subject, group.reason]));
-  return [...groups.values()].map((same) => {
-    const { subject, reason } = same[0].group;
-    return { subject, reason, checkIds: same.map(({ id }) => id) };
-  });
+  return [...groups.values()].map((same) => ({ ...same[0].group, checkIds: same.map(({ id }) => id) }));
 }
 
 function namesOf(results: Group<CheckResult>): string | undefined {

@@ -83,12 +83,9 @@ class ReportLines {
   ofCheck(check: CheckReport): string[] {
     const mark = this.mark(check.outcome);
     const reason = shownReason(check);
-    if (reason === undefined) return this.wrapped(mark, 2, [{ text: oneLine(check.title) }]);
+    if (reason === undefined) return this.wrapped(mark, 2, [{ text: check.title }]);
 
-    return this.wrapped(mark, 2, [
-      { text: oneLine(`${check.title}:`) },
-      { text: oneLine(reason), paint: this.colors.dim },
-    ]);
+    return this.wrapped(mark, 2, [{ text: `${check.title}:` }, { text: reason, paint: this.colors.dim }]);
   }
 
   /** Returns the lines for a failed check or a warning: every reason with its remedy. */
@@ -97,7 +94,7 @@ class ReportLines {
       results.filter((result) => result.outcome === "failed" || result.outcome === "warned"),
     );
     return [
-      ...this.wrapped(this.mark(outcome), 2, [{ text: oneLine(title), paint: this.colors.bold }]),
+      ...this.wrapped(this.mark(outcome), 2, [{ text: title, paint: this.colors.bold }]),
       // Members with different figures often have the same remedy, which is printed once.
       ...groups.flatMap((group, index) =>
         this.ofGroup(group, group.remedy === groups[index + 1]?.remedy ? undefined : group.remedy),
@@ -106,26 +103,20 @@ class ReportLines {
   }
 
   ofSkipped({ subject, reason, checkIds }: ReturnType<typeof groupSkipped>[number]): string[] {
-    const text = oneLine(`${describe({ subject, reason })} (skipped by ${checkIds.join(", ")})`);
+    const text = `${describe({ subject, reason })} (skipped by ${checkIds.join(", ")})`;
     return this.wrapped(this.mark("skipped"), 2, [{ text, paint: this.colors.dim }]);
   }
 
   ofVerdict(report: VerificationReport): string[] {
     const { green, red, yellow } = this.colors;
     const paint = { healthy: green, unhealthy: red, unreachable: yellow }[report.verdict];
-    return this.wrapped("", 0, [
-      { text: `${oneLine(verdictOf(report))}:`, paint },
-      { text: countsOf(report) },
-    ]);
+    return this.wrapped("", 0, [{ text: `${verdictOf(report)}:`, paint }, { text: countsOf(report) }]);
   }
 
   private ofGroup(group: ResultGroup, remedy: string | undefined): string[] {
-    const reason = this.wrapped("    ", 4, [{ text: oneLine(describe(group)) }], 6);
+    const reason = this.wrapped("    ", 4, [{ text: describe(group) }], 6);
     if (remedy === undefined) return reason;
-    return [
-      ...reason,
-      ...this.wrapped("      → ", 8, [{ text: oneLine(remedy), paint: this.colors.dim }], 8),
-    ];
+    return [...reason, ...this.wrapped("      → ", 8, [{ text: remedy, paint: this.colors.dim }], 8)];
   }
 
   private wrapped(first: string, width: number, spans: readonly Span[], hanging = width + 2): string[] {

@@ -1,3 +1,5 @@
+import { oneLine } from "../../common/messages";
+
 /** A piece of text in a line of terminal output, with an optional function that colors it. */
 export interface Span {
   readonly text: string;
@@ -21,13 +23,16 @@ interface WrapOptions {
  */
 const WORD = /(?:`[^`]*`| +(?=::)|[^ ])+/g;
 
-/** Wraps text into lines at spaces. Commands in backticks are not split, so that they can be copied. */
+/**
+ * Makes untrusted text safe to print, and wraps it into lines at spaces. Commands in backticks are not split, so that
+ * they can be copied.
+ */
 export function wrap(
   spans: readonly Span[],
   { columns, first, width: firstWidth = first.length, hanging }: WrapOptions,
 ): string[] {
   const words = spans.flatMap(({ text, paint = (word: string) => word }) =>
-    (text.match(WORD) ?? []).map((word) => ({ width: word.length, painted: paint(word) })),
+    (oneLine(text).match(WORD) ?? []).map((word) => ({ width: word.length, painted: paint(word) })),
   );
 
   const lines: string[] = [];

@@ -1,4 +1,5 @@
 import { trustOf, type ProblemKind, type TlsOptions } from "../../client";
+import { standardRow } from "../../client/classify";
 import type { Diagnostic } from "../../common/errors";
 import { isSignedByAny, issuerOf, subjectOf } from "../../x509/facts";
 import { faultsOf, type Fault, type Requirements } from "../../x509/faults";
@@ -6,11 +7,10 @@ import { certificatesIn } from "../../x509/pem";
 import type { CertificateRemedies } from "../options";
 import type { TlsHandshake } from "./tls-handshake";
 
-export interface CertificateFault extends Diagnostic {
+interface CertificateFault extends Diagnostic {
   readonly kind: ProblemKind;
 }
 
-const checkClocks = "Check the clocks of this machine and of the machine that issued the certificate.";
 const reissue =
   "Issue a new certificate for servers and clients, with a P-256 or RSA 2048 key and a SHA-256 signature.";
 
@@ -24,16 +24,9 @@ const ofServer: Readonly<Record<Fault["kind"], Omit<CertificateFault, "message">
     kind: "server-certificate-expired",
     remedy: "Use the renewed certificate of this CA, here and in the member's certificate file.",
   },
-  expired: {
-    kind: "server-certificate-expired",
-    remedy: "Replace the certificate file. etcd reloads it without a restart.",
-  },
-  "not-yet-valid": { kind: "server-certificate-not-yet-valid", remedy: checkClocks },
-  "wrong-name": {
-    kind: "server-certificate-wrong-name",
-    remedy:
-      "Issue a certificate with this host as a subject alternative name, or use an endpoint that the certificate lists.",
-  },
+  expired: standardRow("server-certificate-expired"),
+  "not-yet-valid": standardRow("server-certificate-not-yet-valid"),
+  "wrong-name": standardRow("server-certificate-wrong-name"),
   unsuitable: { kind: "server-certificate-invalid", remedy: reissue },
 };
 
@@ -53,7 +46,7 @@ export function serverCertificateFaults(
 
   const overrides: Readonly<Record<string, string | undefined>> = remedies ?? {};
   return faults.map(({ kind, message }) => ({
-    ...ofServer[kind],
+    kind: ofServer[kind].kind,
     message,
     remedy: overrides[kind] ?? ofServer[kind].remedy,
   }));
@@ -89,7 +82,7 @@ export function clientCertificateFault(
     return {
       kind: `client-certificate-${fault.kind}`,
       message: `${given} ${fault.message}`,
-      remedy: fault.kind === "expired" ? "Renew it." : checkClocks,
+      remedy: fault.kind === "expired" ? "Renew it." : ofServer[fault.kind].remedy,
     };
   }
 

@@ -1,5 +1,6 @@
 import {
   classify,
+  isAboutUser,
   restate,
   settle,
   trustOf,
@@ -73,17 +74,11 @@ async function metricsPortProblem(evidence: Evidence): Promise<EndpointProblem |
 
 /** Connection errors that already name their cause, so that no test connections are needed to diagnose them. */
 const connectionProblems: readonly ProblemKind[] = ["refused", "unknown-host", "no-route"];
-const authProblems: readonly ProblemKind[] = [
-  "user-required",
-  "wrong-password",
-  "permission-denied",
-  "auth-not-enabled",
-  "invalid-token",
-];
 const clusterProblems: readonly ProblemKind[] = ["no-leader", "no-quorum", "learner", "no-space", "corrupt"];
 
 function needsProbe({ kind }: EndpointProblem): boolean {
-  return ![...connectionProblems, ...authProblems, ...clusterProblems].includes(kind);
+  const isAboutAuth = isAboutUser(kind) || kind === "auth-not-enabled";
+  return !isAboutAuth && ![...connectionProblems, ...clusterProblems].includes(kind);
 }
 
 /** The inputs for diagnosing a failed status request: its error, and the results of test connections. */

@@ -67,7 +67,7 @@ export async function memberMetrics(endpoint: Endpoint, options: HttpOptions): P
   return new Metrics(await httpGet(endpoint, "/metrics", options));
 }
 
-export interface Bucket {
+interface Bucket {
   /** The largest value that this bucket counts; `Infinity` for the last bucket. */
   readonly upperBound: number;
   /** The number of observations up to this bucket's upper bound, including those in smaller buckets. */
@@ -78,7 +78,7 @@ export interface Bucket {
  * A classic Prometheus histogram with its buckets in ascending order:
  * https://prometheus.io/docs/concepts/metric_types/#histogram
  */
-export class Histogram {
+class Histogram {
   constructor(readonly buckets: readonly Bucket[]) {}
 
   get count(): number {

@@ -1,9 +1,7 @@
 import type { SecureContext } from "node:tls";
-import { addressOf, type Address, type Answer, type Endpoint } from "../../client";
-import type { ListedMember, StatusAnswer } from "../../client/member-status";
+import { addressOf, type Address, type Endpoint } from "../../client";
 import { getVersion, type VersionReply } from "../../common/version-probe";
 import { isLoopback, isPlainText, isUnspecified } from "../addresses";
-import type { ClusterExpectation } from "../options";
 import type { HttpOptions } from "./member-http";
 import { NO_HANDSHAKE, probeTls, type TlsContexts, type TlsHandshake } from "./tls-handshake";
 
@@ -101,21 +99,6 @@ interface PeerAnswers {
    */
   readonly toClient: TlsHandshake["answer"] | undefined;
   readonly inTheClear: VersionReply;
-}
-
-/** Returns a member's peer URLs from `expectation`, or else from etcd's member list; empty if they are unknown. */
-export async function peerUrlsOf(
-  { label }: Endpoint,
-  expectation: ClusterExpectation | undefined,
-  status: Promise<StatusAnswer>,
-  memberList: Promise<Answer<readonly ListedMember[]>>,
-): Promise<readonly string[]> {
-  const expected = expectation?.members.find(({ name }) => name === label)?.peerUrls ?? [];
-  if (expected.length > 0) return expected;
-
-  const [answer, list] = await Promise.all([status, memberList]);
-  if (!answer.ok || !list.ok) return [];
-  return list.value.find(({ id }) => id === answer.value.memberId)?.peerUrls ?? [];
 }
 
 /**

@@ -3,7 +3,7 @@ import type { Etcd3 } from "etcd3";
 import fc from "fast-check";
 import { ROOT } from "../../../lib/client";
 
-export const ROOT_PASSWORD = "password of root";
+const ROOT_PASSWORD = "password of root";
 /** Permissions start and end at these keys. */
 export const GUARDED_KEYS = ["a", "b", "c", "d"] as const;
 /** The end of a range that includes all later keys. */

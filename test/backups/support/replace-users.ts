@@ -50,7 +50,7 @@ const LOGINS = 4;
 const CHECKSUM_BYTES = 32;
 const FORMS = ["snapshot", "database", "defragmented", "torn meta page 0", "torn meta page 1"] as const;
 
-export interface Case {
+interface Case {
   readonly data: Data;
   /** The users in the backup, which must not come back. */
   readonly inBackup: Access;

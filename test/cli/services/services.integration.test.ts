@@ -1,7 +1,8 @@
 /** The `services` commands with a cluster that uses mutual TLS and whose members fail. */
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { CLI, CliProject, STACK, type RunningCli } from "../../support/cli";
 import { defaultEtcd } from "../../support/etcd";
+import { silentListener } from "../../support/network/listeners";
 import { RawCluster } from "../../support/raw-cluster";
 import { SLOW_MS, SOON } from "../../support/timeouts";
 
@@ -252,6 +253,13 @@ describe("services while all members are frozen", { timeout: SLOW_MS }, () => {
       etcd.members.forEach((member) => member.thaw());
     }
   });
+});
+
+test("services list: has the default timeout that --help states", async () => {
+  const silent = await silentListener();
+  onTestFinished(() => silent.stop());
+  const { stderr } = await project.run(["services", "list", "--endpoints", silent.endpoint]);
+  expect(stderr).toMatch(/ (5000 ms|5 s)\b/);
 });
 
 test("services list and grant: report a missing quorum, and the member that detected it", async () => {

@@ -4,7 +4,7 @@ import type { KeyEvent } from "./recorder";
 export type TimedChange = ReportedChange & { readonly at: number };
 
 /** The changes that one watcher reported for one selection. */
-export interface WatchedChanges {
+interface WatchedChanges {
   /** Revision of its first list. */
   readonly firstRevision: number;
   readonly covers: (key: string) => boolean;

@@ -27,7 +27,7 @@ export class DiscoveryFixture {
   private constructor(readonly cluster: RawCluster) {
     this.etcd = openEtcd3(parseEndpoints({ endpoints: cluster.endpoints })[0]!, {
       tls: cluster.tls,
-      leftMs: () => 10_000,
+      callTimeoutMs: 10_000,
     });
     this.writer = new Writer(this.etcd);
   }

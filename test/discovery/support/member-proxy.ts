@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import type { Address } from "../../../lib/client";
 
-export interface MemberProxyOptions {
+interface MemberProxyOptions {
   /** Delay in each direction. @default 0 */
   readonly delayMs?: number;
 }

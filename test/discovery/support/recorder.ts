@@ -13,7 +13,7 @@ export interface KeyEvent {
 }
 
 /** Command line of etcdctl for one member. */
-export interface Etcdctl {
+interface Etcdctl {
   readonly program: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;

@@ -141,7 +141,7 @@ describe("own stack", IN_LAB, () => {
     await run(`${cli("etcdctl")} put /app/colour red`);
     const restored = await run(cli("restore --yes"));
     expect(await colour(), "lost write").toBe("green");
-    await run(`${printed(/npx cdktf-etcd restore .*/, restored.output)} --yes`);
+    await run(`${printed(/npx cdktf-etcd restore .*--from before-restore_.*/, restored.output)} --yes`);
     expect(await colour(), "lost write").toBe("red");
   });
 

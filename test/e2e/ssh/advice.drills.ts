@@ -228,6 +228,11 @@ describe.skipIf(labProblem() !== undefined)("advice over SSH", { timeout: STEP_M
       );
 
     await trust("old", "new");
+    // Notepad has saved the new CA with a byte order mark, so etcd would ignore it.
+    await lab.on("etcd02", String.raw`sed -i '2,$s/^-----BEGIN/\xef\xbb\xbf&/' /etc/own/peer-ca.crt`);
+    const refusal = await refuses(lab, ["roll", "--all", "--yes"]);
+    expect(refusal).toMatch(/etcd02 +\/etc\/own\/peer-ca.crt has a block .* a byte order mark is before it/);
+    await lab.on("etcd02", /perl .*/.exec(refusal)![0]);
     await roll(steps[0]);
     await underLoad(lab, async () => {
       for (const name of THREE) await sendPairs(name, "new");

@@ -3,6 +3,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { DAY_MS } from "../../../lib/common/time";
 import { createLeaf } from "../../../lib/pki/make-certificate";
 import { STACK } from "../../support/cli";
 import { labProblem } from "../../support/lab/image/requirements";
@@ -27,7 +28,6 @@ import { HANG_MS, STEP_MS } from "../../support/timeouts";
 const OPTIONS = { timeout: STEP_MS, skip: labProblem() !== undefined };
 const WAIT = { timeout: HANG_MS, interval: 200 };
 const TWO = ["etcd01", "etcd02"];
-const DAY_MS = 86_400_000;
 
 let lab: SshLab;
 

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { parse } from "yaml";
 
-export interface AlertRule {
+interface AlertRule {
   readonly alert: string;
   readonly for?: string;
   readonly annotations: { readonly summary: string; readonly runbook_url: string };

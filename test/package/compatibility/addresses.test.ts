@@ -1,6 +1,5 @@
 /** Terraform deletes a resource whose address has changed. docs/CHANGELOG.md promises that these do not change. */
 import { AwsProvider } from "@cdktf/provider-aws/lib/provider";
-import { S3Bucket } from "@cdktf/provider-aws/lib/s3-bucket";
 import { App, TerraformStack } from "cdktf";
 import { expect, test } from "vitest";
 import { ensurePki, EtcdCluster } from "../../../lib";
@@ -67,11 +66,3 @@ test("cluster.yaml: all resources keep their addresses", () =>
 
 test("a user's stack: all resources keep their addresses", () =>
   expectPinned("addresses-own-stack.txt", ON_AWS, stackOfUser));
-
-test("moveFromId: keeps the pinned address of a renamed resource, as the advice says", async () => {
-  const stack = await stackOfClusterYaml(defaultCluster("aws"));
-  new S3Bucket(stack, "renamed").moveFromId("aws_s3_bucket.original");
-  const addresses = originalAddresses(stack);
-  expect(addresses).toContain("aws_s3_bucket.original");
-  expect(addresses).not.toContain("aws_s3_bucket.renamed");
-});

@@ -17,7 +17,7 @@ const RESTARTS_MS = 60_000;
 const RESTART_PAUSE_MS = 1000;
 
 /** Result of a start. */
-export interface Start {
+interface Start {
   readonly isReady: boolean;
   /** Output of etcd-join and etcd. */
   readonly log: string;

@@ -40,7 +40,7 @@ const snapshotOf = (file: string, revision: number, users = NO_USERS): ModelSnap
 });
 
 /** A write of the record that fails. Over SSH, enough machines may have got it, so that the next run reads it. */
-export interface BrokenWrite {
+interface BrokenWrite {
   /** How many writes succeed before it. */
   readonly after: number;
   readonly isStored: boolean;

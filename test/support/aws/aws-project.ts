@@ -26,7 +26,7 @@ export const DEPLOY_OPTIONS = [
 /** The check at the end of a deploy does not have to wait, because no instance boots. */
 export const SHORT_CHECK = { [TIMEOUT_VARIABLE]: "5s" } as const;
 
-export interface AwsProjectOptions {
+interface AwsProjectOptions {
   /** Content of `cluster.yaml`. */
   readonly definition: string;
   /** Must equal `aws.region` in the definition. */

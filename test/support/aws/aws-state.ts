@@ -12,7 +12,7 @@ export interface PolicyDocument {
 }
 
 /** A policy in IAM's format, in which a list of one can be a single value. */
-export interface PolicyStatement {
+interface PolicyStatement {
   readonly Sid?: string;
   readonly Effect: "Allow" | "Deny";
   readonly Principal?: unknown;
@@ -135,7 +135,7 @@ export interface AwsBucket {
   readonly lifecycleRules: readonly Readonly<Record<string, unknown>>[];
 }
 
-export interface AwsObject {
+interface AwsObject {
   readonly key: string;
   /** Hash of the content, in hexadecimal. */
   readonly sha256: string;

@@ -2,7 +2,7 @@ import type { Emulator } from "./emulator";
 
 const IMAGE_PARAMETER = "/aws/service/debian/release/13/latest/amd64";
 
-export interface LaunchOptions {
+interface LaunchOptions {
   readonly address: string;
   /** Name of a role and its instance profile. @default - none */
   readonly role?: string;

@@ -11,7 +11,7 @@ import type { AcknowledgedWrite, WriteOptions, WriteRecord } from "./write-progr
 const POLL_MS = 100;
 const SHOWN_FAILURES = 5;
 
-export interface WriteLoadOptions extends Omit<WriteOptions, "prefix"> {
+interface WriteLoadOptions extends Omit<WriteOptions, "prefix"> {
   /** Endpoints of all members. */
   readonly endpoints: readonly string[];
   /** @default - plain HTTP */

@@ -3,7 +3,7 @@ import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Listener } from "./listeners";
 
-export interface Link {
+interface Link {
   readonly roundTripMs: number;
   /** For each connection and direction. */
   readonly bytesPerSecond: number;

@@ -71,7 +71,7 @@ describe("disk-latency", () => {
     return checkDisks(new Metrics(lines.join("\n")));
   }
 
-  const since = "samples since 2026-11-24 01:49 UTC";
+  const since = "samples since 2026-11-24 01:49:49 UTC";
   const [FAST, SLOW, FEW] = [{ 0: 900, 3: 100 }, { 0: 900, 5: 100 }, { 12: 99 }];
 
   test.each([

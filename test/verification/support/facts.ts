@@ -4,7 +4,7 @@ import type { MemberFacts, ListedMember, MemberStatus } from "../../../lib/clien
 import type { ExpectedMember } from "../../../lib/verification";
 import type { Check, CheckContext, Finding } from "../../../lib/verification/check";
 
-export interface TestMember extends ExpectedMember {
+interface TestMember extends ExpectedMember {
   readonly clientUrls: readonly string[];
   /** @default true */
   readonly isChecked?: boolean;
@@ -19,7 +19,7 @@ export const threeMembers: readonly TestMember[] = [1, 2, 3].map((number) => ({
 }));
 
 /** ID of the member with this index. */
-export const idOf = (index: number): string => `a${index}`;
+const idOf = (index: number): string => `a${index}`;
 
 /** The member list of a cluster with these members. */
 export function listOf(members: readonly TestMember[]): ListedMember[] {

@@ -7,9 +7,9 @@ import {
   type BackupFacts,
   type BackupStore,
 } from "../../../backups/backup";
-import { formatCount } from "../../../backups/select";
 import { BACKUP_KEYS } from "../../../cluster/bucket";
 import { ExternalError } from "../../../common/errors";
+import { counted } from "../../../common/messages";
 import { printWarning } from "../../../common/print";
 import { CHECK_CREDENTIALS, type BucketClient, type ObjectVersion } from "./bucket-client";
 
@@ -119,7 +119,7 @@ export class BucketStore implements BackupStore {
       });
     }
 
-    const count = formatCount(unreadable.length, "unreadable version");
+    const count = counted(unreadable.length, "unreadable version");
     printWarning({ message: `ignoring ${count} of the hourly backup, such as ${url}` });
   }
 

@@ -7,7 +7,7 @@ import { asError, silentTunnel, type SsmFailure } from "./failure";
 import { SsmTunnel, type TunnelRoute } from "./tunnel";
 
 /** The member to which a tunnel leads: its client URL and its EC2 instance. */
-export interface TunnelDestination {
+interface TunnelDestination {
   readonly endpoint: string;
   readonly instanceId: string;
 }

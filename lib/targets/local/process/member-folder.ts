@@ -3,7 +3,7 @@ import { basename, join, relative, resolve } from "node:path";
 import type { EtcdBinary } from "../../../binaries/etcd-source";
 import type { ActualMember } from "../../../changes/cluster-state";
 import { LOG_HEADER_BYTES, memberIdInLog } from "../../../changes/log-header";
-import { parseRelease } from "../../../cluster/etcd-release";
+import { isRelease } from "../../../cluster/etcd-release";
 import { ExternalError, tryOrUndefined } from "../../../common/errors";
 import { reasonOf } from "../../../common/messages";
 import { readPart } from "../../../common/read-part";
@@ -56,7 +56,7 @@ export function dataReleaseOf(folder: MemberFolder): EtcdBinary | undefined {
   if (!hasData(folder)) return undefined;
   const text = tryOrUndefined(() => readFileSync(folder.dataReleaseFile, "utf8")) ?? "";
   const [release = "", etcd = ""] = text.split("\n");
-  return parseRelease(release) === undefined ? undefined : { release, etcd };
+  return isRelease(release) ? { release, etcd } : undefined;
 }
 
 /** Writes the member's `data-release` file, which names the etcd release and binary that last ran on its data. */

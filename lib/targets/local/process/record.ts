@@ -30,7 +30,7 @@ export type ProcessRecord = Readonly<z.infer<typeof recordSchema>>;
 export type ProcessIdentity = Pick<ProcessRecord, "pid" | "startTime">;
 
 /** State of a member's process. */
-export type RecordState =
+type RecordState =
   | { readonly kind: "none" }
   | { readonly kind: "running"; readonly record: ProcessRecord }
   /** The process has exited. Another one may have its PID. */

@@ -12,7 +12,7 @@ export interface Store {
   list(): Promise<string[]>;
 }
 
-export interface WorkloadResult {
+interface WorkloadResult {
   readonly errors: readonly string[];
   /** The longest time without a successful write and list. */
   readonly longestGapMs: number;

@@ -1,13 +1,8 @@
 /** The acceptance run's etcd client. Unlike the lab's write load, it reaches the members through Session Manager. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import {
-  parseEndpoints,
-  pause,
-  prefixRange,
-  type ClusterClient,
-  type MemberClient,
-} from "../../../../lib/client";
+import { parseEndpoints, prefixRange, type ClusterClient, type MemberClient } from "../../../../lib/client";
+import { pause } from "../../../../lib/common/poll";
 import { withMembers } from "../../../../lib/connection/connect";
 import type { ClusterConnection } from "../../../../lib/verification/options";
 import { memberMetrics } from "../../../../lib/verification/probes/metrics";

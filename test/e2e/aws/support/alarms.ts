@@ -3,7 +3,7 @@ import type { Emulator } from "../../../support/aws/emulator";
 /** The topic does not exist, because neither AWS nor the emulator checks it before an alarm notifies. */
 export const TOPIC = "arn:aws:sns:eu-central-1:123456789012:on-call";
 
-export interface Alarm {
+interface Alarm {
   readonly AlarmName: string;
   readonly Dimensions?: readonly { readonly Name: string; readonly Value: string }[];
 }

@@ -8,7 +8,7 @@ import type { Fault, FaultContext, FaultRecord } from "../faults/fault";
 import { faultLine } from "./fault-report";
 
 /** Runs faults in a cluster, one after another, under a recorded write load. */
-export class FaultRunner {
+class FaultRunner {
   private constructor(
     private readonly lab: Lab,
     private readonly load: WriteLoad,

@@ -6,7 +6,7 @@ import { ENDPOINT_STATUS, parseEndpointStatus } from "../../../support/endpoint-
 import { succeeds } from "../../../support/succeeds";
 import { WAIT } from "../../../support/timeouts";
 
-export const STUCK = "does not complete a request through Raft";
+const STUCK = "does not complete a request through Raft";
 
 /** Names of the running members, the leader first. */
 export function leaderFirst(project: CliProject): Promise<[string, string, string]> {

@@ -64,7 +64,7 @@ mkdir -p /dev/disk/by-id
 ln -s /dev/nvme1n1 "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_$3"
 `;
 
-export interface MachineOptions {
+interface MachineOptions {
   readonly host: MachineHost;
   readonly name: string;
   readonly address: string;

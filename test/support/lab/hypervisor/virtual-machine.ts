@@ -68,7 +68,7 @@ link set ${NIC} address 02:00:00:00:00:01 master switch up
 END
 `;
 
-export interface VirtualMachineOptions {
+interface VirtualMachineOptions {
   readonly host: MachineHost;
   readonly network: VpcNetwork;
   /** Name of the member. */

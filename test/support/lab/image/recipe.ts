@@ -12,7 +12,7 @@ export const SUITE = "trixie";
  *   networkd directly.
  * - udev: containers get no events from the kernel. cloud-init would try to reload its rules, and fail.
  */
-export const PACKAGES = {
+const PACKAGES = {
   "systemd-sysv": "systemd as process 1",
   "systemd-resolved": "name resolution, as in the real image",
   "libnss-resolve": "programs ask resolved, not the file resolv.conf",

@@ -12,7 +12,7 @@ import type { S3Connectivity } from "./s3-endpoint";
 export type { S3Connectivity } from "./s3-endpoint";
 
 /** Metadata that differs from the emulator's. */
-export interface InstanceOverrides {
+interface InstanceOverrides {
   /** ID of the replacement instance. */
   readonly instanceId?: string;
   /** `null` for no role. */

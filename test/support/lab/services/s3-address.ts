@@ -1,7 +1,7 @@
 import type { Emulator } from "../../aws/emulator";
 
 /** Name of the AWS-managed prefix list with S3's addresses in a region, for security groups and routes. */
-export function s3PrefixList(region: string): string {
+function s3PrefixList(region: string): string {
   return `com.amazonaws.${region}.s3`;
 }
 

@@ -3,7 +3,7 @@ import { TestAuthority } from "../../certificates";
 import { temporaryFolder } from "../../temporary-folder";
 import { s3HostName } from "./aws-names";
 
-export interface S3Certificate {
+interface S3Certificate {
   /** Certificate of the CA that the machines must trust. */
   readonly caPem: string;
   readonly certPem: string;

@@ -165,18 +165,21 @@ export async function interrupt(
   if (tookMs >= HANG_MS) expect.fail(`the command hung after ${by}:\n${output}`);
 }
 
-/** Runs a program in a terminal, and types the answer at the prompt. @returns the output */
+/** Runs a program in a terminal, and types the answer at each of `count` prompts. @returns the output */
 export async function answerPrompt(
   lab: SshLab,
   words: readonly string[],
   prompt: RegExp,
   answer: string | (() => Promise<string>),
+  count = 1,
 ): Promise<string> {
   const terminal =
     'rm -f keyboard; mkfifo keyboard; script --quiet --flush --return --command "$1" /dev/null <>keyboard';
   const running = lab.start(["/bin/sh", "-ec", terminal, "sh", words.map((word) => `'${word}'`).join(" ")]);
-  await printed(running, prompt);
-  await lab.write("keyboard", `${typeof answer === "string" ? answer : await answer()}\r`);
+  for (let nth = 1; nth <= count; nth++) {
+    await printed(running, new RegExp(`(?:(?:${prompt.source})[^]*?){${nth}}`, prompt.flags));
+    await lab.write("keyboard", `${typeof answer === "string" ? answer : await answer()}\r`);
+  }
   const { code, output } = await running.result;
   expect(code, output).toBe(0);
   return stripVTControlCharacters(output);

@@ -1,6 +1,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { ProblemKind, TlsOptions } from "../../../../lib/client";
+import { DAY_MS } from "../../../../lib/common/time";
 import { foreignCertificate } from "../../../../lib/verification/probes/tls-handshake";
 import { TestAuthority, type CertificateFiles, type IssueOptions } from "../../../support/certificates";
 import type { RawCluster } from "../../../support/raw-cluster";
@@ -11,7 +12,6 @@ import type { FaultSetup } from "../support/setup";
 /** Whether the TLS handshake already fails with RSA 1024, as with OpenSSL's security level 2. */
 const REFUSES_WEAK_KEYS = parseInt(process.versions.node, 10) >= 24;
 
-const DAY_MS = 24 * 60 * 60 * 1000;
 const inDays = (days: number): Date => new Date(Date.now() + days * DAY_MS);
 
 /** Replaces the server certificate of one member. */
