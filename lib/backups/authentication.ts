@@ -51,6 +51,9 @@ export const OPEN_ACCESS_WARNING = "every client that can connect can read and w
 export const isRootIn = (state: Authentication | undefined, name: string): boolean =>
   state?.users.get(name)?.roles.includes(ROOT) === true;
 
+export const rootsWithPassword = (state: Authentication): string[] =>
+  [...state.users].flatMap(([name, user]) => (user.passwordHash && isRootIn(state, name) ? name : []));
+
 export const listOf = (names: readonly string[]): string => joinAnd(names.toSorted().map(quoteForShell));
 
 /**
@@ -128,11 +131,9 @@ function lockoutProblem(name: string | undefined, isRoot: boolean): string {
   return `you will be locked out: ${quoteForShell(name)} does not have the role root in this backup`;
 }
 
-function waysToGetIn({ users }: Authentication, grantRoot: Operator["grantRoot"]): string[] {
-  const logins = [...users].flatMap(([name, { roles, passwordHash }]) =>
-    roles.includes(ROOT) && passwordHash !== "" ? `--user ${quoteForShell(name)}` : [],
-  );
-  const commands = grantRoot([...users.keys()]);
+function waysToGetIn(state: Authentication, grantRoot: Operator["grantRoot"]): string[] {
+  const logins = rootsWithPassword(state).map((name) => `--user ${quoteForShell(name)}`);
+  const commands = grantRoot([...state.users.keys()]);
 
   const ways: string[] = [];
   if (logins.length > 0) ways.push(`use ${joinOr(logins)}, with the password from the time of the backup`);

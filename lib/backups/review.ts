@@ -13,7 +13,7 @@ import { formatTime } from "../common/time";
 import { planAccess, type AccessPlan, type PresentAccess } from "./access";
 import { alarmsIn } from "./alarms";
 import { readAuthentication, type Authentication } from "./auth-buckets";
-import { describeChanges, describeLockout, type Operator } from "./authentication";
+import { describeChanges, describeLockout, rootsWithPassword, type Operator } from "./authentication";
 import type { Backup, BackupFacts, Restore, RestoreMachines } from "./backup";
 import { drill } from "./drill";
 import { readPresentState, type PresentState } from "./present-state";
@@ -119,7 +119,11 @@ export async function review(
   return { snapshot, facts, presentRevision: member?.revision ?? 0, access, whyUnreachable };
 }
 
-/** Prints what the restore does to the users. If they stay, it prints how those of the backup differ. */
+/**
+ * Prints what the restore does to the users. If they stay, it prints how those of the backup differ.
+ *
+ * @throws {UsageError} if no administrator could log in afterwards
+ */
 async function reviewAccess(
   access: AccessPlan,
   inBackup: Authentication,
@@ -127,6 +131,12 @@ async function reviewAccess(
   { cluster, savedMembers, users, operator, onLine }: RestoreContext,
 ): Promise<void> {
   const { restored, keepsUsers, keepsAuth, withUsers } = access;
+  if (restored.isEnabled && cluster.tls === undefined && rootsWithPassword(restored).length === 0) {
+    throw new UsageError("without TLS, no administrator could log in to the restored cluster", {
+      remedy: `remove tls: false. To turn TLS off, first set auth: false, run ${quotedCommand("up")}, and take a new backup`,
+    });
+  }
+
   if (keepsUsers === true) {
     const managed = managedUsers(inBackup.isEnabled ? cluster : { ...cluster, auth: true });
     const changes = describeChanges(present, { ...inBackup, isEnabled: true }, managed, "would");

@@ -50,6 +50,23 @@ describe("restore: users", { timeout: LONG_MS }, () => {
     expect(await project.etcdctl("role get shop --user root:new")).toMatch(/\/app\/.*\nKV Write:\n$/);
   });
 
+  test("continues without TLS, even if the backup's administrators have only certificates", async () => {
+    const { project: source, backup } = await withChangedUsers();
+    const project = await BackupProject.create({ members: 1, tls: false });
+    await project.run("up");
+    for (const line of ["user add root:secret", "auth enable"]) await project.etcdctl(line);
+
+    const killed = await killRestore(
+      project,
+      "moved its data",
+      `--from ${source.pathOf(backup)} --user root:secret`,
+    );
+    await project.run(`restore --yes ${optionsAfter("continue with", killed)}`, 0, {
+      ETCDCTL_PASSWORD: "secret",
+    });
+    expect(await project.etcdctl("get /app/ --prefix --keys-only --user root:secret")).toContain("/app/a");
+  });
+
   test("a file brings its users to a new cluster, but not to one whose users were deleted", async () => {
     const { project: source, backup } = await withChangedUsers();
     const project = await BackupProject.create({ members: 1 });

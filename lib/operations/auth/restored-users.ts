@@ -45,12 +45,6 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
       if (!isEnabled && !keepsAuth && !keepsUsers) return;
 
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
-      if (isEnabled && cluster.tls === undefined && !withPassword.some((name) => isRootIn(state, name))) {
-        throw new UsageError("without TLS, no administrator could log in to the restored cluster", {
-          remedy: `remove tls: false. To turn TLS off, first set auth: false, run ${quotedCommand("up")}, and take a new backup`,
-        });
-      }
-
       const leaves = keepsUsers ? [] : lockedOut(cluster, [...users.keys()], withPassword);
       hasPasswords = leaves.some(({ hasCommonName }) => !hasCommonName);
       if (withPassword.length > 0 || hasPasswords) onLine(RESTART_WARNING);

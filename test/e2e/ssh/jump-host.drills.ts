@@ -27,7 +27,7 @@ describe("a jump host with a passphrase", { timeout: STEP_MS, skip: labProblem()
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
-  /** Also clears the penalties of earlier tests. */
+  /** Routes SSH through the jump host, and restarts its sshd to clear the penalties of earlier tests. */
   async function useJumpHost(option = ""): Promise<void> {
     await lab.on("jump", "systemctl restart ssh; /usr/sbin/sshd -T | grep 'penalties .*authfail:5'");
     const jump = `Host jump\nHostName ${lab.address("jump")}\nUser ${USER}\nIdentityFile ${lab.folder}/jump-key`;
