@@ -55,9 +55,13 @@ describe.for(["amd64", "arm64"] as const)("a member in QEMU on %s", IN_LAB, (arc
   });
   afterAll(() => lab?.dispose());
 
-  async function expectHealthyBoot(): Promise<void> {
+  async function untilBooted(): Promise<void> {
     await machine.waitForConsole(/Cloud-init .* finished at/);
     await machine.exec(["systemctl", "is-system-running", "--wait"]);
+  }
+
+  async function expectHealthyBoot(): Promise<void> {
+    await untilBooted();
     expect((await lab.verify("--wait", "10m")).failures).toEqual([]);
     expect([...(await bootProblems(machine)), ...(await lab.problems())]).toEqual([]);
   }
@@ -66,6 +70,10 @@ describe.for(["amd64", "arm64"] as const)("a member in QEMU on %s", IN_LAB, (arc
     machine.powerOn();
     await machine.waitForConsole(/etcd-data-volume: waiting for volume/);
     machine.attach(volume);
+    await untilBooted();
+
+    // Without the post-deploy check, this command enables authentication.
+    await succeeds(lab.project.run(["roll", "--yes"]));
 
     await expectHealthyBoot();
   });
