@@ -27,6 +27,12 @@ const BOARDS = {
 const LONG_TIMEOUTS = "systemd.setenv=SYSTEMD_BUS_TIMEOUT=600 systemd.default_timeout_start_sec=600";
 
 /**
+ * If a guest can have only one processor, QEMU before 8.1 leaves out its memory barriers, and a disk can miss a request
+ * forever: https://gitlab.com/qemu-project/qemu/-/commit/c914d46d0a645e7c633292146f4e38c945d4f847
+ */
+const PROCESSORS = "-smp 1,maxcpus=2";
+
+/**
  * Runs a program with a high priority. With a fifth of a core, the guest misses fixed time limits of D-Bus and etcdctl.
  * Linux may divide the processor among sessions first: see "The autogroup feature" in sched(7).
  */
@@ -132,7 +138,7 @@ export class VirtualMachine {
     const { qemu, serialPort } = BOARDS[this.options.architecture];
     const words = [
       `nsenter --net=/run/netns/${this.name} ${qemu} -accel tcg -m 2048 -nodefaults -display none -no-reboot`,
-      "-pidfile pid -serial stdio -device virtio-rng-pci",
+      `${PROCESSORS} -pidfile pid -serial stdio -device virtio-rng-pci`,
       "-chardev socket,id=monitor,fd=3 -mon monitor",
       "-chardev socket,id=agent,fd=4 -device virtio-serial-pci -device virtserialport,chardev=agent,name=agent",
       "-netdev tap,id=vpc,ifname=guest,script=no,downscript=no",
