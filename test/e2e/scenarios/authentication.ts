@@ -120,7 +120,11 @@ const BY_DEFAULT: readonly Scenario[] = [
       expect(await bed.fails(bed.up)).toMatch(IS_OPEN);
       await run(bed, write);
       await run(bed, "backup take --call-timeout 60s");
-      expect(await bed.fails(["restore", "--yes"])).toMatch(/restored cluster[^]*auth: true/);
+      // An earlier row may have restored, and then `restore` does not choose a backup itself.
+      const backup = (await bed.backups()).at(-1)!;
+      expect(await bed.fails(["restore", "--from", backup, "--yes"])).toMatch(
+        /restored cluster[^]*auth: true/,
+      );
       await run(bed, write);
 
       expect(await run(bed, "pki rotate-ca --yes --allow-downtime")).toContain("step 1 of 3 is done");
