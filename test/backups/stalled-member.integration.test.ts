@@ -19,9 +19,10 @@ async function stallingProject({ members = 1, stopped = [] as string[] } = {}): 
 
   await project.run("up");
   await project.take();
-  await project.etcdctl("put /app/late 1");
   await cli.define({ members, local: { etcdPath: join(cli.folder, "etcd") } });
   for (const name of stopped) await cli.signal(name, "SIGKILL");
+  // If the leader was killed, this also waits for the election, during which a restore cannot read the users.
+  await project.etcdctl("put /app/late 1");
   await cli.write("freeze", Object.values(cli.pids()).join(" "));
   return project;
 }
