@@ -160,6 +160,7 @@ export default tseslint.config(
               from: "./lib",
               except: [
                 "./verification",
+                "./access",
                 "./client",
                 "./cluster/etcd-release.ts",
                 "./x509",
@@ -189,6 +190,12 @@ export default tseslint.config(
               ],
               message:
                 "lib/discovery is for applications and works with any etcd cluster. It may only use lib/client.",
+            },
+            {
+              target: "./lib/access",
+              from: "./lib",
+              except: ["./access", "./client", "./common"],
+              message: "lib/access works with any etcd cluster. It may only use lib/client and lib/common.",
             },
             {
               target: "./lib/client",
@@ -223,7 +230,7 @@ export default tseslint.config(
                 "./lib/binaries",
                 "./lib/constructs",
               ],
-              from: ["./lib/client", "./lib/verification", "./lib/discovery"],
+              from: ["./lib/client", "./lib/access", "./lib/verification", "./lib/discovery"],
               message: "This layer must not connect to clusters. Do that in lib/changes or a layer above it.",
             },
             { target: "./lib", from: "./bin", message: "bin/ has entry points only." },
@@ -255,7 +262,7 @@ export default tseslint.config(
       "no-new": "off",
     },
   },
-  ...[...layers, "common", "x509", "client", "verification", "discovery"].map((layer) => ({
+  ...[...layers, "common", "x509", "client", "access", "verification", "discovery"].map((layer) => ({
     files: [`lib/${layer}/**/*.ts`],
     rules: { "no-restricted-imports": ["error", restricted(`lib/${layer}`)] },
   })),

@@ -4,8 +4,8 @@
  * with the backup's users, and a temporary etcd would let leases expire.
  */
 import { isDeepStrictEqual } from "node:util";
+import { ROOT } from "../access/users";
 import { managedUsers } from "../changes/member-users";
-import { ROOT } from "../client";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { UsageError } from "../common/errors";
 import { withAuthEnabled, type Authentication } from "./auth-buckets";

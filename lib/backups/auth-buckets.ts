@@ -4,7 +4,7 @@
  * https://github.com/etcd-io/etcd/blob/release-3.6/api/authpb/auth.proto.
  */
 import { Reader, Writer } from "protobufjs/minimal";
-import { ROOT } from "../client";
+import { ROOT } from "../access/users";
 import { readBucket, type Entries } from "./database-format";
 
 export interface User {

@@ -1,6 +1,6 @@
 /** Reads the present users, and describes what a restore changes about them. */
 import { rmSync } from "node:fs";
-import { isAuthEnabled, ROOT } from "../client";
+import { isAuthEnabled, ROOT } from "../access/users";
 import { joinAnd, joinOr, quoteForShell } from "../common/messages";
 import { authenticationOf, readAuthentication, type Authentication, type User } from "./auth-buckets";
 import { saveSnapshotOf } from "./save-snapshot";

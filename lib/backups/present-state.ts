@@ -1,7 +1,8 @@
 /** Inspects the cluster before a restore overwrites it. */
 import { rmSync } from "node:fs";
+import { isAuthEnabled } from "../access/users";
 import { rootRoleRemedy } from "../changes/membership";
-import { EndpointProblem, isAboutUser, isAuthEnabled, isOutOfReach, isTimeout, settle } from "../client";
+import { EndpointProblem, isAboutUser, isOutOfReach, isTimeout, settle } from "../client";
 import { quorum, type Cluster } from "../cluster/cluster";
 import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";

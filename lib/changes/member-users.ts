@@ -3,15 +3,8 @@
  * root. They log in with their server certificate, whose common name is the member's name if `cdktf-etcd pki` has
  * issued it.
  */
-import {
-  grantRoot,
-  hasPassword,
-  isAuthEnabled,
-  rolesOf,
-  ROOT,
-  type ClusterClient,
-  type MemberClient,
-} from "../client";
+import { grantRoot, hasPassword, isAuthEnabled, rolesOf, ROOT } from "../access/users";
+import type { ClusterClient, MemberClient } from "../client";
 import type { Cluster, TlsFiles } from "../cluster/cluster";
 import { OPERATOR, pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";

@@ -1,15 +1,4 @@
 /** Clients for single members and for whole clusters. Only this folder loads etcd3. */
-export {
-  coverAllKeys,
-  grantRoot,
-  hasPassword,
-  isAuthEnabled,
-  MAX_REVIEWED_USERS,
-  rolesOf,
-  ROOT,
-  usersWithFullAccess,
-  type FullAccess,
-} from "./auth";
 export { classify, timedOut } from "./classify";
 export { untilAborted, withDeadline, withTimeout } from "./deadline";
 export { addressOf, parseEndpoints, type Address, type Endpoint } from "./endpoint";

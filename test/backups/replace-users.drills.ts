@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { ROOT } from "../../lib/access/users";
 import { authenticationOf, withAuthEnabled } from "../../lib/backups/auth-buckets";
 import { replaceUsers, temporaryFile, unpack } from "../../lib/backups/snapshot-file";
-import { ROOT } from "../../lib/client";
 import { defaultEtcd, etcdOfRelease, RELEASES } from "../support/etcd";
 import { LONG_MS } from "../support/timeouts";
 import {

@@ -1,21 +1,15 @@
 import { Option } from "commander";
-import { prefixRange, ROOT } from "../../client";
+import { type GrantRequest, type GrantStep } from "../../access/compare";
+import { accessWords, permissionTable, rangeWords, textOf } from "../../access/permission-table";
+import { permissionType, prefixOf, type Permission } from "../../access/permissions";
+import { ROOT } from "../../access/users";
+import { prefixRange } from "../../client";
 import { commandFor, quotedCommand } from "../../common/advice";
 import { allOf, UsageError } from "../../common/errors";
 import { joinAnd, oneLine } from "../../common/messages";
 import { printLine, printWarning } from "../../common/print";
 import { withMembers, type ConnectionOptions } from "../../connection/connect";
-import {
-  changePermissions,
-  listPermissions,
-  permissionType,
-  prefixOf,
-  type GrantReport,
-  type GrantRequest,
-  type GrantStep,
-  type Permission,
-} from "../../operations/auth/grant";
-import { accessWords, permissionTable, rangeWords, textOf } from "../../operations/auth/permission-table";
+import { changePermissions, listPermissions, type GrantReport } from "../../operations/auth/grant";
 import { readPassword } from "../../project/credentials";
 import { oneOf } from "../../project/options";
 import { repeated, type CliCommand } from "../common-options";

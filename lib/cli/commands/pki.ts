@@ -1,4 +1,4 @@
-import { isAuthEnabled, ROOT } from "../../client";
+import { isAuthEnabled, ROOT } from "../../access/users";
 import { parseDays } from "../../cluster/units";
 import { quotedCommand } from "../../common/advice";
 import { renderColumns } from "../../common/columns";

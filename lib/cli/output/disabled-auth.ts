@@ -1,4 +1,5 @@
-import { commonNameOf, ROOT, type TlsOptions } from "../../client";
+import { ROOT } from "../../access/users";
+import { commonNameOf, type TlsOptions } from "../../client";
 import { commandFor } from "../../common/advice";
 import { quoteForShell } from "../../common/messages";
 import { printWarning } from "../../common/print";

@@ -1,6 +1,7 @@
 /** The configuration of Kubernetes or Patroni, and what it still needs before it can use the cluster. */
 import { existsSync } from "node:fs";
-import { ROOT } from "../../client";
+import { prefixOf } from "../../access/permissions";
+import { ROOT, readUserState } from "../../access/users";
 import type { Cluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { checkClientNames, OPERATOR, pkiLayout } from "../../cluster/pki-layout";
@@ -16,7 +17,7 @@ import { clientLeaf } from "../../pki/inventory";
 import type { LeafPlan } from "../../pki/plan";
 import { definitionOf } from "../../project/definition-file";
 import { usersWithPassword } from "./authentication";
-import { passwordCommands, passwordFileOf, prefixOf, readUserState } from "./grant";
+import { passwordCommands, passwordFileOf } from "./grant";
 
 export interface ApplicationConfiguration extends ClientConfiguration {
   /** The key prefixes that the application's user can read and write. @default - unknown */

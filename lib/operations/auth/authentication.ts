@@ -1,17 +1,10 @@
 /** Plans and applies the key `auth` of the definition, for `up`, `roll` and `restore`. */
+import { grantRoot, hasPassword, isAuthEnabled, rolesOf, ROOT } from "../../access/users";
 import { OPEN_ACCESS_WARNING, presentAuthentication } from "../../backups/authentication";
 import { withTemporaryFolder } from "../../backups/snapshot-file";
 import { conflictOf, managedUsers } from "../../changes/member-users";
 import { untilAccepted } from "../../changes/membership";
-import {
-  grantRoot,
-  hasPassword,
-  isAuthEnabled,
-  rolesOf,
-  ROOT,
-  type ClusterClient,
-  type MemberClient,
-} from "../../client";
+import type { ClusterClient, MemberClient } from "../../client";
 import { hasManagedPki, type Cluster } from "../../cluster/cluster";
 import { OPERATOR } from "../../cluster/pki-layout";
 import { commandFor, quotedCommand } from "../../common/advice";

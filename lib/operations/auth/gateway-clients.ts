@@ -1,5 +1,5 @@
 /** Certificates without a common name, which clients of etcd's HTTP gateway need with authentication. */
-import { ROOT } from "../../client";
+import { ROOT } from "../../access/users";
 import type { Cluster } from "../../cluster/cluster";
 import { checkClientNames, OPERATOR } from "../../cluster/pki-layout";
 import { GATEWAY_CERTIFICATE } from "../../cluster/settings/named";

@@ -1,61 +1,22 @@
 /** Permissions of etcd's own users on keys. Each user that `grant` creates has one role, of the same name. */
 import { existsSync } from "node:fs";
+import { applyStep } from "../../access/apply";
+import { planSteps, type GrantRequest, type GrantStep } from "../../access/compare";
+import { coverAllKeys, prefixOf, type Role } from "../../access/permissions";
 import {
-  coverAllKeys,
-  isAuthEnabled,
   MAX_REVIEWED_USERS,
-  prefixRange,
+  readNames,
+  readRoles,
+  readUserState,
   rolesOf,
   ROOT,
-  type ClusterClient,
-  type KeyRange,
-  type MemberClient,
-} from "../../client";
+  type AuthNames,
+  type UserState,
+} from "../../access/users";
+import type { ClusterClient, MemberClient } from "../../client";
 import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
-
-export interface Access {
-  readonly canRead: boolean;
-  readonly canWrite: boolean;
-}
-
-/** A role's permission on a range of keys. */
-export interface Permission extends Access, KeyRange {}
-
-export interface Role {
-  readonly name: string;
-  readonly permissions: readonly Permission[];
-}
-
-export interface GrantRequest {
-  /** Name of the etcd user. The role that holds its permissions has the same name. */
-  readonly name: string;
-  readonly kind: "grant" | "revoke";
-  readonly permissions: readonly Permission[];
-  /** Whether the user gets etcd's `root` role, instead of its own role with key permissions. @default false */
-  readonly isRoot?: boolean | undefined;
-  /**
-   * Password for a new etcd user. For an existing user, it is set only if the user already has a password and
-   * authentication is off.
-   * @default - the user logs in with a client certificate
-   */
-  readonly password?: string | undefined;
-}
-
-/** One change to etcd's users, roles or permissions. `isNeeded` is false if the change is already in effect. */
-export type GrantStep = { readonly isNeeded: boolean } & (
-  | { readonly kind: "role" }
-  | { readonly kind: "user-role"; readonly role: string }
-  | { readonly kind: "user"; readonly password: string | undefined }
-  | { readonly kind: "password"; readonly password: string }
-  | {
-      readonly kind: "grant" | "revoke";
-      readonly requested: Permission;
-      /** The role's read and write access to the requested key range after this step. */
-      readonly result: Access;
-    }
-);
 
 export interface GrantReport {
   readonly isAuthEnabled: boolean;
@@ -214,13 +175,6 @@ function hasFullAccess(roles: readonly Role[]): boolean {
 }
 
 /**
- * Converts a key range to the equivalent prefix (empty for all keys). Returns undefined if it is not a prefix range.
- */
-export function prefixOf(range: KeyRange): Buffer | undefined {
-  return [Buffer.alloc(0), range.key].find((prefix) => isSameRange(range, prefixRange(prefix)));
-}
-
-/**
  * Returns the `cdktf-etcd grant` options that recreate the roles' permissions, e.g. `["--prefix /app/ --read"]`. If no
  * key prefix can be derived, the options contain the placeholder `PREFIX`.
  */
@@ -258,152 +212,4 @@ export function passwordCommands(
   // etcd cannot add a password to a user that was created without one.
   if (exists) commands.push(`${commandFor("etcdctl", AS_OPERATOR)} user delete ${user}`);
   return [...commands, `${commandFor("grant", AS_OPERATOR)} ${user} ${access} --password-file ${file}`];
-}
-
-const isSameRange = (a: KeyRange, b: KeyRange): boolean =>
-  a.key.equals(b.key) && rangeEndOf(a).equals(rangeEndOf(b));
-const rangeEndOf = ({ range_end }: KeyRange): Buffer => range_end ?? Buffer.alloc(0);
-
-interface AuthNames {
-  readonly isAuthEnabled: boolean;
-  readonly users: readonly string[];
-  readonly roles: readonly string[];
-}
-
-async function readNames(member: MemberClient): Promise<AuthNames> {
-  const [isEnabled, { users }, { roles }] = await Promise.all([
-    isAuthEnabled(member),
-    member.call((etcd, options) => etcd.auth.userList(options)),
-    member.call((etcd, options) => etcd.auth.roleList(options)),
-  ]);
-  return { isAuthEnabled: isEnabled, users: users.toSorted(), roles: roles.toSorted() };
-}
-
-async function readRoles(member: MemberClient, names: AuthNames, user: string): Promise<readonly Role[]> {
-  const roles = await rolesOf(member, user);
-  return Promise.all(
-    roles.map(async (name) => ({
-      name,
-      // A user can have the role `root` even if the role does not exist.
-      permissions: names.roles.includes(name) ? await readPermissions(member, name) : [],
-    })),
-  );
-}
-
-async function readPermissions(member: MemberClient, role: string): Promise<readonly Permission[]> {
-  const { perm } = await member.call((etcd, options) => etcd.auth.roleGet({ role }, options));
-  return perm.map(({ permType, key, range_end }) => ({
-    key,
-    ...(range_end.length === 0 ? {} : { range_end }),
-    canRead: permType !== "Write",
-    canWrite: permType !== "Read",
-  }));
-}
-
-interface UserState {
-  readonly isAuthEnabled: boolean;
-  readonly userExists: boolean;
-  /** Whether a role with the user's name exists. */
-  readonly roleExists: boolean;
-  /** Roles of the user. */
-  readonly roles: readonly Role[];
-  /** Permissions of the etcd role that has the same name as the user, even if the user was not granted that role. */
-  readonly permissions: readonly Permission[];
-}
-
-export async function readUserState(member: MemberClient, name: string): Promise<UserState> {
-  const names = await readNames(member);
-  const userExists = names.users.includes(name);
-  const roleExists = names.roles.includes(name);
-  return {
-    isAuthEnabled: names.isAuthEnabled,
-    userExists,
-    roleExists,
-    roles: userExists ? await readRoles(member, names, name) : [],
-    permissions: roleExists ? await readPermissions(member, name) : [],
-  };
-}
-
-/**
- * Returns the changes to etcd's users and roles for a grant or revocation. They are ordered so that a failure halfway
- * grants no unintended access.
- */
-function planSteps(state: UserState, request: GrantRequest): GrantStep[] {
-  const { name, kind, permissions, password, isRoot = false } = request;
-  const changes = permissions.map((requested): GrantStep => {
-    const has = accessTo(state.permissions, requested);
-    const isGrant = kind === "grant";
-    const result = {
-      canRead: requested.canRead ? isGrant : has.canRead,
-      canWrite: requested.canWrite ? isGrant : has.canWrite,
-    };
-    const isNeeded = result.canRead !== has.canRead || result.canWrite !== has.canWrite;
-    return { kind, isNeeded, requested, result };
-  });
-  if (kind === "revoke") return changes;
-
-  const role = isRoot ? ROOT : name;
-  const setsPassword = state.userExists && !state.isAuthEnabled && password !== undefined;
-  const steps: GrantStep[] = [];
-  if (setsPassword) steps.push({ kind: "password", isNeeded: true, password });
-  if (!isRoot) steps.push({ kind: "role", isNeeded: !state.roleExists });
-  steps.push(...changes);
-  if (!setsPassword) steps.push({ kind: "user", isNeeded: !state.userExists, password });
-  steps.push({ kind: "user-role", role, isNeeded: !state.roles.some((held) => held.name === role) });
-  return steps;
-}
-
-/** Returns etcd's name for read, write, or read and write access. */
-export function permissionType({ canRead, canWrite }: Access): "Read" | "Write" | "Readwrite" {
-  if (!canRead) return "Write";
-  return canWrite ? "Readwrite" : "Read";
-}
-
-/** Returns the read and write access that `permissions` grant on exactly this key range. */
-function accessTo(permissions: readonly Permission[], range: Permission): Access {
-  // Other tools can create several permissions for the same keys, which add up.
-  const same = permissions.filter((permission) => isSameRange(permission, range));
-  return {
-    canRead: same.some(({ canRead }) => canRead),
-    canWrite: same.some(({ canWrite }) => canWrite),
-  };
-}
-
-/**
- * Applies one change of a user, role or permission to etcd. Steps must run one at a time, because each such change
- * invalidates the client's auth token.
- */
-async function applyStep(member: MemberClient, name: string, step: GrantStep): Promise<unknown> {
-  switch (step.kind) {
-    case "role":
-      return member.call(({ auth }, options) => auth.roleAdd({ name }, options));
-    case "user": {
-      const { password } = step;
-      const login = password === undefined ? { options: { no_password: true } } : { password };
-      return member.call(({ auth }, options) => auth.userAdd({ name, ...login }, options));
-    }
-    case "password":
-      return member.call(({ auth }, call) =>
-        auth.userChangePassword({ name, password: step.password }, call),
-      );
-    case "user-role":
-      return member.call(({ auth }, options) => auth.userGrantRole({ user: name, role: step.role }, options));
-    case "grant":
-    case "revoke": {
-      const { canRead, canWrite } = step.result;
-      const { key, range_end = Buffer.alloc(0) } = step.requested;
-
-      // etcd may add a permission with less access instead of replacing the old one: `RoleGrantPermission` in etcd's
-      // auth/store.go.
-      if (step.kind === "revoke") {
-        await member.call(({ auth }, options) =>
-          auth.roleRevokePermission({ role: name, key, range_end }, options),
-        );
-      }
-
-      if (!canRead && !canWrite) return undefined;
-      const perm = { permType: permissionType(step.result), key, range_end };
-      return member.call(({ auth }, options) => auth.roleGrantPermission({ name, perm }, options));
-    }
-  }
 }

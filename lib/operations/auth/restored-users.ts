@@ -1,10 +1,10 @@
 /** What `restore` does about `auth: true`, and about applications that have no user in the backup. */
+import { ROOT } from "../../access/users";
 import type { Authentication } from "../../backups/auth-buckets";
 import { isRootIn } from "../../backups/authentication";
 import type { RestoredUsers } from "../../backups/review";
 import type { BackupContext } from "../../backups/take";
 import { conflictOf, managedUsers, memberUsers, updateUsers } from "../../changes/member-users";
-import { ROOT } from "../../client";
 import type { Cluster } from "../../cluster/cluster";
 import { OPERATOR } from "../../cluster/pki-layout";
 import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";

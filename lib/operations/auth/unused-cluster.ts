@@ -1,7 +1,8 @@
 /** Enables authentication without a question, which is safe as long as no application uses the cluster. */
+import { isAuthEnabled, rolesOf } from "../../access/users";
 import { conflictOf, managedUsers } from "../../changes/member-users";
 import { untilAccepted } from "../../changes/membership";
-import { isAuthEnabled, prefixRange, rolesOf, type ClusterClient, type MemberClient } from "../../client";
+import { prefixRange, type ClusterClient, type MemberClient } from "../../client";
 import { wantsAuth, type Cluster } from "../../cluster/cluster";
 import type { Progress } from "../../common/print";
 import { verificationPrefix } from "../../verification/temporary-keys";

@@ -1,3 +1,4 @@
+import { permissionTable } from "../../access/permission-table";
 import { listOf } from "../../backups/authentication";
 import { votersOf } from "../../changes/cluster-state";
 import type { Machines } from "../../changes/machines";
@@ -11,7 +12,6 @@ import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
 import { applyAuth, listUsers, planAuth, usersWithPassword } from "../auth/authentication";
 import { listPermissions } from "../auth/grant";
-import { permissionTable } from "../auth/permission-table";
 import { canEnableUnasked, enableIfUnused } from "../auth/unused-cluster";
 import { verifyCluster } from "../verify";
 import type { ChangeContext, Phase, PhaseWork, RunState } from "./phase";

@@ -1,7 +1,7 @@
+import { isAuthEnabled } from "../../access/users";
 import {
   commonNameOf,
   isAboutUser,
-  isAuthEnabled,
   prefixRange,
   settle,
   type Answer,

@@ -1,15 +1,12 @@
 import {
-  commonNameOf,
   hasPassword,
-  isAboutUser,
   isAuthEnabled,
   MAX_REVIEWED_USERS,
   ROOT,
-  settle,
   usersWithFullAccess,
   type FullAccess,
-  type MemberClient,
-} from "../../client";
+} from "../../access/users";
+import { commonNameOf, isAboutUser, settle, type MemberClient } from "../../client";
 import { quotedCommand } from "../../common/advice";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import {

@@ -1,7 +1,7 @@
 /** Generates keys, leases and users, writes them through etcd's API, and reads them back the same way. */
 import type { Etcd3 } from "etcd3";
 import fc from "fast-check";
-import { ROOT } from "../../../lib/client";
+import { ROOT } from "../../../lib/access/users";
 
 const ROOT_PASSWORD = "password of root";
 /** Permissions start and end at these keys. */

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { Etcd3 } from "etcd3";
 import fc from "fast-check";
 import { expect } from "vitest";
+import { ROOT } from "../../../lib/access/users";
 import { readAuthentication, withAuthEnabled } from "../../../lib/backups/auth-buckets";
 import { drill } from "../../../lib/backups/drill";
 import {
@@ -19,7 +20,7 @@ import {
   type Snapshot,
   type Workspace,
 } from "../../../lib/backups/snapshot-file";
-import { ClusterClient, ROOT, type EndpointProblem } from "../../../lib/client";
+import { ClusterClient, type EndpointProblem } from "../../../lib/client";
 import type { TestEtcd } from "../../support/etcd";
 import { connect } from "../../support/load/etcd-connection";
 import { RawCluster } from "../../support/raw-cluster";

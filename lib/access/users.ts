@@ -1,7 +1,5 @@
-import type { IPermission } from "etcd3";
-import type { KeyRange } from "./key-value";
-import type { MemberClient } from "./member-client";
-import { isAboutUser, settle, type Answer } from "./problem";
+import { isAboutUser, settle, type Answer, type KeyRange, type MemberClient } from "../client";
+import { coverAllKeys, type Permission, type Role } from "./permissions";
 
 /** Name of etcd's root user and root role. The role has all permissions: `isOpPermitted` in etcd's auth/store.go. */
 export const ROOT = "root";
@@ -97,23 +95,71 @@ export async function usersWithFullAccess(
     });
 }
 
-async function writableRanges(member: MemberClient, role: string): Promise<readonly IPermission[]> {
+async function writableRanges(member: MemberClient, role: string): Promise<readonly KeyRange[]> {
   const { perm } = await member.call((etcd, options) => etcd.auth.roleGet({ role }, options));
   return perm.filter(({ permType }) => permType !== "Read");
 }
 
-/**
- * Whether the key ranges of these etcd permissions together cover all keys that start with a printable ASCII character
- * (`!` to `~`). This counts as full access, because other keys are rare.
- */
-export function coverAllKeys(ranges: readonly KeyRange[]): boolean {
-  // etcd combines all permissions of a user, so testing each range by itself would not be enough.
-  let end: Buffer = Buffer.from("!");
-  for (const { key, range_end = Buffer.alloc(0) } of ranges.toSorted((a, b) => a.key.compare(b.key))) {
-    if (key.compare(end) > 0) return false;
-    // A zero byte means no end. An empty end means only the key.
-    if (range_end.equals(Buffer.of(0))) return true;
-    if (range_end.compare(end) > 0) end = range_end;
-  }
-  return end.compare(Buffer.from("~")) > 0;
+export interface AuthNames {
+  readonly isAuthEnabled: boolean;
+  readonly users: readonly string[];
+  readonly roles: readonly string[];
+}
+
+export async function readNames(member: MemberClient): Promise<AuthNames> {
+  const [isEnabled, { users }, { roles }] = await Promise.all([
+    isAuthEnabled(member),
+    member.call((etcd, options) => etcd.auth.userList(options)),
+    member.call((etcd, options) => etcd.auth.roleList(options)),
+  ]);
+  return { isAuthEnabled: isEnabled, users: users.toSorted(), roles: roles.toSorted() };
+}
+
+export async function readRoles(
+  member: MemberClient,
+  names: AuthNames,
+  user: string,
+): Promise<readonly Role[]> {
+  const roles = await rolesOf(member, user);
+  return Promise.all(
+    roles.map(async (name) => ({
+      name,
+      // A user can have the role `root` even if the role does not exist.
+      permissions: names.roles.includes(name) ? await readPermissions(member, name) : [],
+    })),
+  );
+}
+
+async function readPermissions(member: MemberClient, role: string): Promise<readonly Permission[]> {
+  const { perm } = await member.call((etcd, options) => etcd.auth.roleGet({ role }, options));
+  return perm.map(({ permType, key, range_end }) => ({
+    key,
+    ...(range_end.length === 0 ? {} : { range_end }),
+    canRead: permType !== "Write",
+    canWrite: permType !== "Read",
+  }));
+}
+
+export interface UserState {
+  readonly isAuthEnabled: boolean;
+  readonly userExists: boolean;
+  /** Whether a role with the user's name exists. */
+  readonly roleExists: boolean;
+  /** Roles of the user. */
+  readonly roles: readonly Role[];
+  /** Permissions of the etcd role that has the same name as the user, even if the user was not granted that role. */
+  readonly permissions: readonly Permission[];
+}
+
+export async function readUserState(member: MemberClient, name: string): Promise<UserState> {
+  const names = await readNames(member);
+  const userExists = names.users.includes(name);
+  const roleExists = names.roles.includes(name);
+  return {
+    isAuthEnabled: names.isAuthEnabled,
+    userExists,
+    roleExists,
+    roles: userExists ? await readRoles(member, names, name) : [],
+    permissions: roleExists ? await readPermissions(member, name) : [],
+  };
 }

@@ -1,13 +1,16 @@
-import { ROOT, type KeyRange } from "../../client";
-import { renderColumns } from "../../common/columns";
-import { joinAnd, quoteForShell } from "../../common/messages";
-import { prefixOf, type Access, type GrantReport, type Role } from "./grant";
+import { ROOT } from "./users";
+import type { KeyRange } from "../client";
+import { renderColumns } from "../common/columns";
+import { joinAnd, quoteForShell } from "../common/messages";
+import { prefixOf, type Access, type Role } from "./permissions";
 
 /**
  * Formats users, their roles and their permissions as a table. Names are shell-quoted, so that a name with special
  * characters cannot imitate a different user.
  */
-export function permissionTable(users: GrantReport["users"]): string {
+export function permissionTable(
+  users: readonly { readonly user: string; readonly roles: readonly Role[] }[],
+): string {
   const rows = users.flatMap(({ user, roles }) => {
     const cells = roles.flatMap((role) => rowsOf(role).map((row) => [quoteForShell(role.name), ...row]));
     return (cells.length === 0 ? [["", "none", ""]] : cells).map((row) => [quoteForShell(user), ...row]);
