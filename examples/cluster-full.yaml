@@ -652,9 +652,8 @@ aws:
 
 # `true` enables etcd authentication, and creates the users `root`, `operator` and any that members need. This
 # requires certificates from `cdktf-etcd pki`. `false` disables authentication, and `keep` leaves it as it is.
-# If you change this for a cluster in use, run `cdktf-etcd roll` after `cdktf deploy`. By default, `verify`
-# fails for a cluster without authentication.
-# Default: enabled in an unused cluster; `keep` with your own certificates or `tls: false`
+# If enabling it could lock out an application, or to disable it, run `cdktf-etcd roll` after `cdktf deploy`.
+# Default: `true`; `keep` with your own certificates or `tls: false`
 # auth:
 
 # Ends `cdktf deploy` and `up` with a health check, which fails if the cluster is unhealthy or unreachable. The

@@ -1,42 +1,102 @@
+/** Changes etcd's users and roles. Each function throws an `EndpointProblem` if a request fails. */
+import { randomBytes } from "node:crypto";
 import type { MemberClient } from "../client";
-import type { GrantStep } from "./compare";
-import { permissionType } from "./permissions";
+import type { Progress } from "../common/print";
+import type { AccessStep, PermissionStep } from "./compare";
+import { hasAccess, permissionType, rangeEndOf, without, type Permission } from "./permissions";
+import { holdersOf, isAuthEnabled } from "./users";
+import { withWatchMark } from "./watch-mark";
 
 /**
- * Applies one change of a user, role or permission to etcd. Steps must run one at a time, because each such change
- * invalidates the client's auth token.
+ * Applies the steps that are needed, one at a time, because each change invalidates the client's auth token. If a
+ * permission loses read access, this leaves the mark for open watches.
  */
-export async function applyStep(member: MemberClient, name: string, step: GrantStep): Promise<unknown> {
+export async function applySteps(
+  member: MemberClient,
+  steps: readonly AccessStep[],
+  { signal, onLine }: Progress,
+): Promise<void> {
+  // Each change fails the requests of all clients that are under way, even if it has no effect.
+  const needed = steps.filter(({ isNeeded }) => isNeeded);
+  const apply = async (): Promise<void> => {
+    for (const step of needed) {
+      signal.throwIfAborted();
+      await applyStep(member, step);
+    }
+  };
+
+  const endsReading = needed.some(
+    (step) => step.kind === "permission" && without(step.held, step.wanted).canRead,
+  );
+  if (endsReading && (await isAuthEnabled(member))) await withWatchMark(member, apply, onLine);
+  else await apply();
+}
+
+/** Enables authentication, and leaves the mark for open watches. The user `root` must have the role root. */
+export function enableAuth(member: MemberClient, { onLine }: Progress): Promise<void> {
+  return withWatchMark(member, () => member.call(({ auth }, call) => auth.authEnable(call)), onLine);
+}
+
+export async function disableAuth(member: MemberClient): Promise<void> {
+  await member.call(({ auth }, call) => auth.authDisable(call));
+}
+
+function applyStep(member: MemberClient, step: AccessStep): Promise<unknown> {
+  const { user: name } = step;
   switch (step.kind) {
     case "role":
-      return member.call(({ auth }, options) => auth.roleAdd({ name }, options));
+      return addRole(member, name);
+    case "permission":
+      return changePermission(member, name, step);
     case "user": {
       const { password } = step;
       const login = password === undefined ? { options: { no_password: true } } : { password };
-      return member.call(({ auth }, options) => auth.userAdd({ name, ...login }, options));
+      return member.call(({ auth }, call) => auth.userAdd({ name, ...login }, call));
     }
     case "password":
       return member.call(({ auth }, call) =>
         auth.userChangePassword({ name, password: step.password }, call),
       );
     case "user-role":
-      return member.call(({ auth }, options) => auth.userGrantRole({ user: name, role: step.role }, options));
-    case "grant":
-    case "revoke": {
-      const { canRead, canWrite } = step.result;
-      const { key, range_end = Buffer.alloc(0) } = step.requested;
-
-      // etcd may add a permission with less access instead of replacing the old one: `RoleGrantPermission` in etcd's
-      // auth/store.go.
-      if (step.kind === "revoke") {
-        await member.call(({ auth }, options) =>
-          auth.roleRevokePermission({ role: name, key, range_end }, options),
-        );
-      }
-
-      if (!canRead && !canWrite) return undefined;
-      const perm = { permType: permissionType(step.result), key, range_end };
-      return member.call(({ auth }, options) => auth.roleGrantPermission({ name, perm }, options));
-    }
+      return grantRole(member, name, step.role);
+    case "delete-user":
+      return member.call(({ auth }, call) => auth.userDelete({ name }, call));
   }
+}
+
+/** Changes a permission of the role `name`, so that its users never lack the access that remains. */
+async function changePermission(member: MemberClient, name: string, step: PermissionStep): Promise<unknown> {
+  const { wanted, needsBridge } = step;
+  if (!hasAccess(wanted)) return revokePermission(member, name, wanted);
+  if (!needsBridge) return grantPermission(member, name, wanted);
+
+  // The permission has to be deleted and granted again. A second role keeps the access meanwhile, and after a kill.
+  const bridge = `${name}:${randomBytes(4).toString("hex")}`;
+  await addRole(member, bridge);
+  await grantPermission(member, bridge, wanted);
+  for (const user of await holdersOf(member, name)) await grantRole(member, user, bridge);
+
+  await revokePermission(member, name, wanted);
+  await grantPermission(member, name, wanted);
+  return member.call(({ auth }, call) => auth.roleDelete({ role: bridge }, call));
+}
+
+const addRole = (member: MemberClient, name: string): Promise<unknown> =>
+  member.call(({ auth }, call) => auth.roleAdd({ name }, call));
+
+const grantRole = (member: MemberClient, user: string, role: string): Promise<unknown> =>
+  member.call(({ auth }, call) => auth.userGrantRole({ user, role }, call));
+
+function grantPermission(member: MemberClient, role: string, permission: Permission): Promise<unknown> {
+  const perm = {
+    permType: permissionType(permission),
+    key: permission.key,
+    range_end: rangeEndOf(permission),
+  };
+  return member.call(({ auth }, call) => auth.roleGrantPermission({ name: role, perm }, call));
+}
+
+function revokePermission(member: MemberClient, role: string, permission: Permission): Promise<unknown> {
+  const request = { role, key: permission.key, range_end: rangeEndOf(permission) };
+  return member.call(({ auth }, call) => auth.roleRevokePermission(request, call));
 }

@@ -1,60 +1,64 @@
-import { accessTo, type Access, type Permission } from "./permissions";
-import { ROOT, type UserState } from "./users";
+/** Compares a user with the wanted one, and returns the steps in between. It sends no request. */
+import { accessTo, hasAccess, without, type Access, type Permission } from "./permissions";
+import { hasRole, ROOT, type UserState } from "./users";
 
-export interface GrantRequest {
-  /** Name of the etcd user. The role that holds its permissions has the same name. */
-  readonly name: string;
-  readonly kind: "grant" | "revoke";
-  readonly permissions: readonly Permission[];
-  /** Whether the user gets etcd's `root` role, instead of its own role with key permissions. @default false */
-  readonly isRoot?: boolean | undefined;
-  /**
-   * Password for a new etcd user. For an existing user, it is set only if the user already has a password and
-   * authentication is off.
-   * @default - the user logs in with a client certificate
-   */
+export interface WantedUser {
+  /** `root`, or the permissions of the user's own role on these ranges. Its other ranges stay as they are. */
+  readonly access: typeof ROOT | readonly Permission[];
+  /** Password for a new user. @default - the user logs in with a client certificate */
   readonly password?: string | undefined;
 }
 
-/** One change to etcd's users, roles or permissions. `isNeeded` is false if the change is already in effect. */
-export type GrantStep = { readonly isNeeded: boolean } & (
+/** A change of what a user's own role allows on one range. */
+export interface PermissionStep {
+  readonly kind: "permission";
+  readonly held: Access;
+  /** The permission afterwards. Without any access, it is deleted. */
+  readonly wanted: Permission;
+  /** Whether a part of the access remains, but etcd may not replace the permission in place. */
+  readonly needsBridge: boolean;
+}
+
+/** One change of a user, or of the role of the same name. `isNeeded` is false if it is already in effect. */
+export type AccessStep = { readonly user: string; readonly isNeeded: boolean } & (
+  | PermissionStep
   | { readonly kind: "role" }
-  | { readonly kind: "user-role"; readonly role: string }
   | { readonly kind: "user"; readonly password: string | undefined }
   | { readonly kind: "password"; readonly password: string }
-  | {
-      readonly kind: "grant" | "revoke";
-      readonly requested: Permission;
-      /** The role's read and write access to the requested key range after this step. */
-      readonly result: Access;
-    }
+  | { readonly kind: "user-role"; readonly role: string }
+  | { readonly kind: "delete-user" }
 );
 
-/**
- * Returns the changes to etcd's users and roles for a grant or revocation. They are ordered so that a failure halfway
- * grants no unintended access.
- */
-export function planSteps(state: UserState, request: GrantRequest): GrantStep[] {
-  const { name, kind, permissions, password, isRoot = false } = request;
-  const changes = permissions.map((requested): GrantStep => {
-    const has = accessTo(state.permissions, requested);
-    const isGrant = kind === "grant";
-    const result = {
-      canRead: requested.canRead ? isGrant : has.canRead,
-      canWrite: requested.canWrite ? isGrant : has.canWrite,
-    };
-    const isNeeded = result.canRead !== has.canRead || result.canWrite !== has.canWrite;
-    return { kind, isNeeded, requested, result };
-  });
-  if (kind === "revoke") return changes;
+/** Returns the steps that create or complete a user. In this order, a failure halfway grants no unintended access. */
+export function compareUser(state: UserState, { access, password }: WantedUser): AccessStep[] {
+  const user = state.name;
+  const role = access === ROOT ? ROOT : user;
 
-  const role = isRoot ? ROOT : name;
-  const setsPassword = state.userExists && !state.isAuthEnabled && password !== undefined;
-  const steps: GrantStep[] = [];
-  if (setsPassword) steps.push({ kind: "password", isNeeded: true, password });
-  if (!isRoot) steps.push({ kind: "role", isNeeded: !state.roleExists });
-  steps.push(...changes);
-  if (!setsPassword) steps.push({ kind: "user", isNeeded: !state.userExists, password });
-  steps.push({ kind: "user-role", role, isNeeded: !state.roles.some((held) => held.name === role) });
+  const steps: AccessStep[] = [];
+  if (access !== ROOT) {
+    steps.push({ user, kind: "role", isNeeded: state.ownRole === undefined });
+    steps.push(...comparePermissions(state, access));
+  }
+  steps.push({ user, kind: "user", password, isNeeded: !state.exists });
+  steps.push({ user, kind: "user-role", role, isNeeded: !hasRole(state, role) });
   return steps;
 }
+
+/** Returns a step for each of the wanted permissions of a user's own role. */
+export function comparePermissions(state: UserState, permissions: readonly Permission[]): AccessStep[] {
+  const { name: user, ownRole } = state;
+  const present = ownRole?.permissions ?? [];
+
+  return permissions.map((wanted) => {
+    const held = accessTo(present, wanted);
+    const loses = hasAccess(without(held, wanted));
+    const gains = hasAccess(without(wanted, held));
+    // etcd only replaces the first permission that begins at a key, and otherwise adds one: `RoleGrantPermission` in
+    // its auth/store.go.
+    const isAmbiguous = present.filter(({ key }) => key.equals(wanted.key)).length > 1;
+    const needsBridge = loses && hasAccess(wanted) && isAmbiguous;
+    return { user, kind: "permission", held, wanted, needsBridge, isNeeded: loses || gains };
+  });
+}
+
+export const deleteUser = (user: string): AccessStep => ({ user, kind: "delete-user", isNeeded: true });

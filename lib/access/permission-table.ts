@@ -1,17 +1,15 @@
-import { ROOT } from "./users";
+import { ROOT, type User } from "./users";
 import type { KeyRange } from "../client";
 import { renderColumns } from "../common/columns";
 import { joinAnd, quoteForShell } from "../common/messages";
-import { prefixOf, type Access, type Role } from "./permissions";
+import { hasNoEnd, prefixOf, type Access, type Role } from "./permissions";
 
 /**
  * Formats users, their roles and their permissions as a table. Names are shell-quoted, so that a name with special
  * characters cannot imitate a different user.
  */
-export function permissionTable(
-  users: readonly { readonly user: string; readonly roles: readonly Role[] }[],
-): string {
-  const rows = users.flatMap(({ user, roles }) => {
+export function permissionTable(users: readonly User[]): string {
+  const rows = users.flatMap(({ name: user, roles }) => {
     const cells = roles.flatMap((role) => rowsOf(role).map((row) => [quoteForShell(role.name), ...row]));
     return (cells.length === 0 ? [["", "none", ""]] : cells).map((row) => [quoteForShell(user), ...row]);
   });
@@ -34,8 +32,7 @@ export function rangeWords(range: KeyRange): string {
   if (prefix !== undefined) return prefix.length === 0 ? "all keys" : `${keyText(prefix)}*`;
   const { key, range_end: end } = range;
   if (end === undefined) return keyText(key);
-  const isToTheEnd = end.equals(Buffer.of(0));
-  return isToTheEnd ? `${keyText(key)} and all greater keys` : `${keyText(key)} up to ${keyText(end)}`;
+  return hasNoEnd(end) ? `${keyText(key)} and all greater keys` : `${keyText(key)} up to ${keyText(end)}`;
 }
 
 /** Formats a key for display. Keys that are not printable text are quoted with `\xNN` escapes. */

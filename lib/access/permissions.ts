@@ -1,4 +1,4 @@
-/** Permissions on ranges of keys. */
+/** Permissions on ranges of keys, and how users write them. */
 import { prefixRange, type KeyRange } from "../client";
 
 export interface Access {
@@ -14,16 +14,13 @@ export interface Role {
   readonly permissions: readonly Permission[];
 }
 
-/**
- * Converts a key range to the equivalent prefix (empty for all keys). Returns undefined if it is not a prefix range.
- */
-export function prefixOf(range: KeyRange): Buffer | undefined {
-  return [Buffer.alloc(0), range.key].find((prefix) => isSameRange(range, prefixRange(prefix)));
-}
+export const hasAccess = ({ canRead, canWrite }: Access): boolean => canRead || canWrite;
 
-const isSameRange = (a: KeyRange, b: KeyRange): boolean =>
-  a.key.equals(b.key) && rangeEndOf(a).equals(rangeEndOf(b));
-const rangeEndOf = ({ range_end }: KeyRange): Buffer => range_end ?? Buffer.alloc(0);
+/** Returns the part of `access` that `other` does not have. */
+export const without = (access: Access, other: Access): Access => ({
+  canRead: access.canRead && !other.canRead,
+  canWrite: access.canWrite && !other.canWrite,
+});
 
 /** Returns etcd's name for read, write, or read and write access. */
 export function permissionType({ canRead, canWrite }: Access): "Read" | "Write" | "Readwrite" {
@@ -31,8 +28,8 @@ export function permissionType({ canRead, canWrite }: Access): "Read" | "Write" 
   return canWrite ? "Readwrite" : "Read";
 }
 
-/** Returns the read and write access that `permissions` grant on exactly this key range. */
-export function accessTo(permissions: readonly Permission[], range: Permission): Access {
+/** Returns the access that `permissions` grant on exactly this range. */
+export function accessTo(permissions: readonly Permission[], range: KeyRange): Access {
   // Other tools can create several permissions for the same keys, which add up.
   const same = permissions.filter((permission) => isSameRange(permission, range));
   return {
@@ -41,6 +38,26 @@ export function accessTo(permissions: readonly Permission[], range: Permission):
   };
 }
 
+/** Whether two permissions both allow reading, or both allow writing, at least one key. */
+export function overlap(a: Permission, b: Permission): boolean {
+  const isSameKind = (a.canRead && b.canRead) || (a.canWrite && b.canWrite);
+  return isSameKind && (contains(a, b.key) || contains(b, a.key));
+}
+
+function contains({ key, range_end: end }: KeyRange, other: Buffer): boolean {
+  if (end === undefined) return key.equals(other);
+  return key.compare(other) <= 0 && (hasNoEnd(end) || other.compare(end) < 0);
+}
+
+/** Whether this `range_end` selects all later keys. */
+export const hasNoEnd = (end: Buffer): boolean => end.equals(Buffer.of(0));
+
+export const isSameRange = (a: KeyRange, b: KeyRange): boolean =>
+  a.key.equals(b.key) && rangeEndOf(a).equals(rangeEndOf(b));
+
+/** Returns the end of a range as etcd's requests need it, which is empty for a single key. */
+export const rangeEndOf = ({ range_end }: KeyRange): Buffer => range_end ?? Buffer.alloc(0);
+
 /**
  * Whether the key ranges of these etcd permissions together cover all keys that start with a printable ASCII character
  * (`!` to `~`). This counts as full access, because other keys are rare.
@@ -48,11 +65,16 @@ export function accessTo(permissions: readonly Permission[], range: Permission):
 export function coverAllKeys(ranges: readonly KeyRange[]): boolean {
   // etcd combines all permissions of a user, so testing each range by itself would not be enough.
   let end: Buffer = Buffer.from("!");
-  for (const { key, range_end = Buffer.alloc(0) } of ranges.toSorted((a, b) => a.key.compare(b.key))) {
-    if (key.compare(end) > 0) return false;
-    // A zero byte means no end. An empty end means only the key.
-    if (range_end.equals(Buffer.of(0))) return true;
-    if (range_end.compare(end) > 0) end = range_end;
+  for (const range of ranges.toSorted((a, b) => a.key.compare(b.key))) {
+    const rangeEnd = rangeEndOf(range);
+    if (range.key.compare(end) > 0) return false;
+    if (hasNoEnd(rangeEnd)) return true;
+    if (rangeEnd.compare(end) > 0) end = rangeEnd;
   }
   return end.compare(Buffer.from("~")) > 0;
+}
+
+/** Returns the prefix that selects a range, which is empty for all keys; undefined if no prefix does. */
+export function prefixOf(range: KeyRange): Buffer | undefined {
+  return [Buffer.alloc(0), range.key].find((prefix) => isSameRange(range, prefixRange(prefix)));
 }

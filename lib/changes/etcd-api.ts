@@ -1,4 +1,5 @@
 /** The requests with which a change talks to etcd. A simulation replaces them with a model. */
+import { deleteWatchMark, readWatchMark, type WatchMark } from "../access/watch-mark";
 import { ClusterClient, settle, untilAborted } from "../client";
 import { passThroughRaft, type ListedMember, type MemberStatus } from "../client/member-status";
 import type { Progress } from "../common/print";
@@ -9,6 +10,7 @@ import { untilHealthy, type HealthOptions } from "./health";
 import { moveLeader } from "./leadership";
 import { updateUsers, type MemberUsers } from "./member-users";
 import { addLearner, decimal, send, type EtcdRequest, type NewMember } from "./membership";
+import { membersWithWatches } from "./open-watches";
 import { promote } from "./promotion";
 
 export type Credentials = Pick<ClusterConnection, "tls" | "user" | "connectTo">;
@@ -42,6 +44,12 @@ export interface EtcdApi {
   prepareDowngrade(members: Via, version: string, timeoutMs: number): Promise<void>;
   cancelDowngrade(via: Via): Promise<void>;
   updateUsers(via: Via, users: MemberUsers): Promise<void>;
+  /** Reads the mark for open watches; undefined if there is none. Rejects with an `EndpointProblem` on failure. */
+  readWatchMark(via: Via): Promise<WatchMark | undefined>;
+  /** Deletes the mark if it is unchanged. Rejects with an `EndpointProblem` on failure. */
+  deleteWatchMark(via: Via, mark: WatchMark): Promise<void>;
+  /** Returns the names of the members that may have an open watch. */
+  membersWithWatches(members: Via): Promise<string[]>;
   withClient<T>(via: Via, use: (client: ClusterClient) => Promise<T>): Promise<T>;
 }
 
@@ -85,6 +93,24 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
       withClient(members, (client) => prepareDowngrade(client, version, { signal, timeoutMs })),
     cancelDowngrade: (via) => sendVia(via, CANCEL_DOWNGRADE),
     updateUsers: (via, users) => withClient(via, (client) => updateUsers(client, users, { signal, onLine })),
+    readWatchMark: (via) =>
+      withClient(via, async (client) => (await client.hedged(readWatchMark, { signal })).value),
+    deleteWatchMark: (via, mark) =>
+      withClient(via, async (client) => {
+        await client.hedged((member) => deleteWatchMark(member, mark), { signal });
+      }),
+    membersWithWatches: async (members) => {
+      // A member publishes its URL before it serves clients.
+      const serving = members.filter(({ clientUrls }) => clientUrls.length > 0);
+      if (serving.length === 0) return [];
+      return withClient(serving, async (client) => {
+        const found = await membersWithWatches(client, {
+          tls: credentials().tls,
+          callTimeoutMs: defaultCallTimeoutMs,
+        });
+        return found.map((member) => serving[client.all.indexOf(member)]!.name);
+      });
+    },
   };
 }
 

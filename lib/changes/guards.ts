@@ -77,7 +77,7 @@ function otherScheme({ state: { wanted, listed } }: GuardContext): UsageError | 
   if (old.size === 0 || isSame) return undefined;
 
   if (!old.has("https:")) {
-    const edit = "repeat the edit, set auth: true unless you bring your own certificates";
+    const edit = "repeat the edit, remove auth: false if it is set";
     return restoreRequiredError("the cluster was created without TLS, which cannot be changed", { edit });
   }
   // Without TLS, users who have only a certificate cannot log in.

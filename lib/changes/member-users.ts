@@ -3,13 +3,16 @@
  * root. They log in with their server certificate, whose common name is the member's name if `cdktf-etcd pki` has
  * issued it.
  */
-import { grantRoot, hasPassword, isAuthEnabled, rolesOf, ROOT } from "../access/users";
+import { applySteps } from "../access/apply";
+import { compareUser, deleteUser, type AccessStep } from "../access/compare";
+import { isAuthEnabled, listUsers, readUsers, ROOT, usersWithPassword, type User } from "../access/users";
 import type { ClusterClient, MemberClient } from "../client";
 import type { Cluster, TlsFiles } from "../cluster/cluster";
 import { OPERATOR, pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
+import { joinAnd } from "../common/messages";
 import type { Progress } from "../common/print";
 import { untilAccepted } from "./membership";
 
@@ -52,6 +55,36 @@ export function conflictOf(name: string, roles: readonly string[], withPassword:
   return isMember && roles.some((role) => role !== ROOT) ? [`${name} has other roles than root`] : [];
 }
 
+export interface Administrator {
+  readonly name: string;
+  /** Why its user seems to be an application's; empty if it does not. */
+  readonly conflicts: readonly string[];
+  /** What it lacks to have the role root; empty if it has it. */
+  readonly steps: readonly AccessStep[];
+}
+
+/** Compares etcd's users with those in `names`, which are meant to have the role root, and no password. */
+export function compareAdministrators(
+  names: readonly string[],
+  users: readonly User[],
+  withPassword: readonly string[],
+): Administrator[] {
+  return names.map((name) => {
+    const user = users.find((existing) => existing.name === name);
+    const roles = user?.roles ?? [];
+    const steps = compareUser({ name, roles, exists: user !== undefined }, { access: ROOT });
+    return {
+      name,
+      conflicts: conflictOf(
+        name,
+        roles.map((role) => role.name),
+        withPassword.includes(name),
+      ),
+      steps: steps.filter(({ isNeeded }) => isNeeded),
+    };
+  });
+}
+
 /** The etcd users that the members' machines log in as, e.g. for backups: which should exist, and which to delete. */
 export interface MemberUsers {
   readonly wanted: readonly string[];
@@ -65,73 +98,54 @@ export interface MemberUsers {
  *
  * @throws {ExternalError} if an application's user has the name of a member, or the members reject a request
  */
-export async function updateUsers(
+export function updateUsers(
   client: ClusterClient,
   { wanted, former }: MemberUsers,
-  { signal, onLine }: Progress,
+  progress: Progress,
 ): Promise<void> {
-  const granted = await untilAccepted({ purpose: "update the users of the members" }, signal, async () => {
-    if (former.length > 0) await deleteMemberUsers(client, former, signal);
-    return ensureMemberUsers(client, wanted, signal);
+  return untilAccepted({ purpose: "update the users of the members" }, progress.signal, async () => {
+    const { member, value: isEnabled } = await client.hedged(isAuthEnabled, progress);
+    if (!isEnabled) return;
+    if (former.length > 0) await deleteMemberUsers(member, former, progress);
+    await ensureMemberUsers(member, wanted, progress);
   });
-  for (const name of granted ?? []) {
-    onLine(`${name}: created its user with the role root, which it needs to join and to take backups`);
-  }
 }
 
-/**
- * Ensures that each named member has an etcd user with the root role: creates missing users, and grants the role to
- * existing ones. Only for clusters whose certificates `cdktf-etcd pki` manages.
- *
- * @returns the users that got the role root, or undefined if authentication is not enabled
- * @throws {ExternalError} if an application's user has the name of a member
- * @throws EndpointProblem
- */
+/** @throws {ExternalError} if an application's user has the name of a member */
 async function ensureMemberUsers(
-  client: ClusterClient,
+  member: MemberClient,
   names: readonly string[],
-  signal: AbortSignal,
-): Promise<string[] | undefined> {
-  const { member, value: users } = await client.hedged(listUsers, { signal });
-  if (users === undefined) return undefined;
-  const granted: string[] = [];
-  for (const name of new Set(names)) {
-    signal.throwIfAborted();
-    const exists = users.includes(name);
-    const roles = exists ? await rolesOf(member, name) : [];
-    const [conflict] = conflictOf(name, roles, exists && (await hasPassword(member, name)));
-    if (conflict !== undefined) {
-      throw new ExternalError(`an application may have created the user of a member: ${conflict}`, {
+  progress: Progress,
+): Promise<void> {
+  const existing = (await listUsers(member)).filter((name) => names.includes(name));
+  const users = await readUsers(member, existing);
+  const withPassword = await usersWithPassword(member, existing);
+
+  for (const { name, conflicts, steps } of compareAdministrators(names, users, withPassword)) {
+    if (conflicts.length > 0) {
+      throw new ExternalError(`an application may have created the user of a member: ${joinAnd(conflicts)}`, {
         remedy: `rename the member, or delete the user with ${quotedCommand(`etcdctl user delete ${name}`)}`,
       });
     }
-    if (roles.includes(ROOT)) continue;
-    await grantRoot(member, name, !exists);
-    granted.push(name);
+    if (steps.length === 0) continue;
+
+    await applySteps(member, steps, progress);
+    progress.onLine(
+      `${name}: created its user with the role root, which it needs to join and to take backups`,
+    );
   }
-  return granted;
 }
 
 /**
  * Deletes the etcd users of removed members, so that their still valid certificates no longer grant access. Keeps users
- * that have a password, because those may belong to an application.
- *
- * @throws EndpointProblem
+ * that have a password, because those may belong to an application. Members open no watches, so none has to end.
  */
 async function deleteMemberUsers(
-  client: ClusterClient,
+  member: MemberClient,
   names: readonly string[],
-  signal: AbortSignal,
+  progress: Progress,
 ): Promise<void> {
-  const { member, value: users = [] } = await client.hedged(listUsers, { signal });
-  for (const name of names.filter((user) => users.includes(user))) {
-    if (!(await hasPassword(member, name))) {
-      await member.call(({ auth }, call) => auth.userDelete({ name }, call));
-    }
-  }
-}
-
-async function listUsers(member: MemberClient): Promise<string[] | undefined> {
-  if (!(await isAuthEnabled(member))) return undefined;
-  return (await member.call(({ auth }, call) => auth.userList(call))).users;
+  const existing = (await listUsers(member)).filter((name) => names.includes(name));
+  const withPassword = await usersWithPassword(member, existing);
+  await applySteps(member, existing.filter((name) => !withPassword.includes(name)).map(deleteUser), progress);
 }

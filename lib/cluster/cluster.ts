@@ -108,12 +108,8 @@ interface ClusterOf<M extends Member> {
   readonly learners: readonly string[];
   readonly etcd: EtcdConfig;
   readonly tls: Tls | undefined;
-  /**
-   * Whether etcd's authentication should be enabled. `"default"` stands for a definition without the key: it should be
-   * enabled, but commands do so only while the cluster is unused.
-   * @default - a deploy leaves it as it is
-   */
-  readonly auth?: boolean | "default" | undefined;
+  /** Whether etcd's authentication should be enabled. @default - a deploy leaves it as it is */
+  readonly auth?: boolean | undefined;
   readonly postDeployCheck: boolean;
 }
 
@@ -249,11 +245,6 @@ export function initialCluster(members: readonly Pick<Member, "name" | "peerUrl"
 /** Whether `cdktf-etcd pki` manages the certificates of this cluster. */
 export function hasManagedPki({ tls }: Pick<Cluster, "tls">): boolean {
   return tls?.pkiFolder !== undefined;
-}
-
-/** Whether authentication should be enabled, by the definition or by default. */
-export function wantsAuth({ auth }: Pick<Cluster, "auth">): boolean {
-  return auth === true || auth === "default";
 }
 
 /** Returns the paths of a member's TLS files, with the placeholder `{member}` replaced by `memberName`. */

@@ -309,10 +309,9 @@ export const definitionSchema = keys({
     .optional(),
   /**
    * `true` enables etcd authentication, and creates the users `root`, `operator` and any that members need. This
-   * requires certificates from `cdktf-etcd pki`. `false` disables authentication, and `keep` leaves it as it is. If you
-   * change this for a cluster in use, run `cdktf-etcd roll` after `cdktf deploy`. By default, `verify` fails for a
-   * cluster without authentication.
-   * @default - enabled in an unused cluster; `keep` with your own certificates or `tls: false`
+   * requires certificates from `cdktf-etcd pki`. `false` disables authentication, and `keep` leaves it as it is. If
+   * enabling it could lock out an application, or to disable it, run `cdktf-etcd roll` after `cdktf deploy`.
+   * @default - `true`; `keep` with your own certificates or `tls: false`
    */
   auth: z.union([z.boolean(), z.literal("keep")], { error: "must be true, false or keep" }).optional(),
   /**

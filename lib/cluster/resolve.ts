@@ -191,7 +191,7 @@ function resolveState(clusterName: string, region: string, state: NonNullable<Pa
 function resolveAuth({ auth }: ParsedDefinition, tls: Tls | undefined): Cluster["auth"] {
   if (auth === "keep") return undefined;
   // Without the certificates of `pki`, the names of the administrators are unknown.
-  return auth ?? (tls?.pkiFolder === undefined ? undefined : "default");
+  return auth ?? (tls?.pkiFolder === undefined ? undefined : true);
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Endpoints of a deployed cluster, and what `verify` expects of its members. */
 import { existsSync } from "node:fs";
 import { memberUsers } from "../changes/member-users";
-import type { Cluster, Target, TlsFiles } from "../cluster/cluster";
+import { failureTolerance, type Cluster, type Target, type TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
@@ -40,6 +40,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
         certificateRemedies: defined && certificateRemedies(defined, tls),
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
         auth: defined?.auth,
+        restartNeedsDowntime: TRAITS[target].asks && failureTolerance(members.length) === 0,
         ...pkiFacts(outputs, outputs.tls),
         startRemedy: (member) => startRemedy(target, member),
       },

@@ -14,14 +14,23 @@ import type { EndpointOptions } from "./endpoint-options";
 import { resolveEndpoints } from "./endpoints";
 import { etcdctlVariables } from "./etcdctl-environment";
 
+/**
+ * The command that a check ends:
+ * - `deploy`: Terraform's apply, after which `roll` may still have work to do, such as promoting new members
+ * - `change`: `up`, `roll` or `pki rotate-ca`
+ * - `restore`: a restore
+ */
+export type Occasion = "deploy" | "change" | "restore";
+
+/** Whether the cluster was just deployed from its definition, so that the definition alone says how to connect. */
+export const isAfterDeploy = ({ occasion }: ConnectionOptions): boolean =>
+  occasion === "deploy" || occasion === "change";
+
 /** Options of commands that connect to a cluster: endpoints, credentials and request timeout. */
 export interface ConnectionOptions extends EndpointOptions {
   readonly callTimeout?: string | undefined;
-  /**
-   * Whether the connection is to a cluster that was just deployed, e.g. for the final health check. If so, ETCDCTL_*
-   * variables other than the password are ignored, because they may be for a different cluster.
-   */
-  readonly afterDeploy?: boolean | undefined;
+  /** Why a check connects. @default - the user has asked for it */
+  readonly occasion?: Occasion | undefined;
 }
 
 /**
@@ -37,8 +46,9 @@ export async function withEndpoints<T>(
   signal: AbortSignal,
   use: (connection: ClusterConnection, outputs: ClusterOutputs | undefined) => Promise<T>,
 ): Promise<T> {
+  // After a deploy, the other variables may be for a different cluster.
   const variables = etcdctlVariables(
-    options.afterDeploy === true ? { ETCDCTL_PASSWORD: process.env["ETCDCTL_PASSWORD"] } : process.env,
+    isAfterDeploy(options) ? { ETCDCTL_PASSWORD: process.env["ETCDCTL_PASSWORD"] } : process.env,
   );
   const callTimeoutMs =
     parseCallTimeout("--call-timeout", options.callTimeout) ??

@@ -1,6 +1,6 @@
 import { Annotations, TerraformDataSource, TerraformStack, type TerraformProvider } from "cdktf";
 import { Construct } from "constructs";
-import { wantsAuth, type AwsCluster } from "../cluster/cluster";
+import type { AwsCluster } from "../cluster/cluster";
 import { withCloudInit } from "../cluster/define";
 import type { CloudInitDefinition } from "../cluster/definition-cloud-init";
 import { evenCountWarning, zoneWarning } from "../cluster/members";
@@ -139,7 +139,7 @@ export class EtcdCluster extends Construct {
 
     // The check at the end of the deploy and the commands find the cluster through its outputs.
     this.outputs = this.collectOutputs(network);
-    if (cluster.postDeployCheck) addPostDeployCheck(this, cluster, this.outputs);
+    if (cluster.postDeployCheck) addPostDeployCheck(this, cluster, this.outputs, deployed.isEmpty);
     const clusterOutput = addOutputs(this, cluster, this.outputs);
     // Commands with `--stack` have no cluster.yaml, so they read the definition from the stack's folder.
     writeDefinition(this, clusterOutput, this.clientNames);
@@ -237,7 +237,7 @@ export class EtcdCluster extends Construct {
       if (warning !== undefined) Annotations.of(this).addWarning(warning);
     }
 
-    if (!cluster.postDeployCheck && wantsAuth(cluster)) {
+    if (!cluster.postDeployCheck && cluster.auth === true) {
       Annotations.of(this).addWarning(
         `with postDeployCheck: false, the first deploy does not enable authentication: run \`${rollCommand(this)}\` after it`,
       );

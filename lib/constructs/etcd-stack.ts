@@ -135,8 +135,8 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
   });
 
   if (cluster.postDeployCheck) return output;
-  // On the other targets, the deploy runs `up`, which enables authentication in a new cluster.
-  const isDone = cluster.auth === "default" && !TRAITS[cluster.target].rollFinishesDeploy;
+  // On the other targets, the deploy runs `up`, which enables authentication, or fails.
+  const isDone = cluster.auth === true && !TRAITS[cluster.target].rollFinishesDeploy;
   const auth = isDone ? undefined : cluster.auth;
   const produce = (): string =>
     uncheckedWarning(cluster) + (auth === undefined ? "" : `; ${authReminder(auth, command("roll"))}`);

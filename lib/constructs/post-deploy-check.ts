@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import type { AwsCluster } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { accessWarning } from "../project/deploy-warnings";
-import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
+import { IS_NEW_VARIABLE, OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import { cliCommand } from "./cli-command";
 import { addLocal } from "./hcl-string";
 import { authTrigger, TerraformData } from "./terraform-data";
@@ -13,9 +13,16 @@ import { authTrigger, TerraformData } from "./terraform-data";
 /**
  * Makes Terraform run `cdktf-etcd verify` at the end of an apply that creates, changes or deletes an AWS resource in
  * `parent`. This includes resources that are added to `parent` after this call.
+ *
+ * @param isNew Terraform expression for whether this apply creates the cluster
  * @see https://developer.hashicorp.com/terraform/language/data-sources#dependencies
  */
-export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outputs: ClusterOutputs): void {
+export function addPostDeployCheck(
+  parent: Construct,
+  cluster: AwsCluster,
+  outputs: ClusterOutputs,
+  isNew: string,
+): void {
   const scope = new Construct(parent, "verify");
 
   // During synthesis, because `allowFrom` can add the network of this machine.
@@ -64,7 +71,7 @@ export function addPostDeployCheck(parent: Construct, cluster: AwsCluster, outpu
     provisioners: [
       {
         ...cliCommand(scope, ["verify", "--post-deploy", ...stack]),
-        environment: { [OUTPUTS_VARIABLE]: `\${jsonencode(${input})}` },
+        environment: { [OUTPUTS_VARIABLE]: `\${jsonencode(${input})}`, [IS_NEW_VARIABLE]: `\${${isNew}}` },
       },
     ],
   });

@@ -44,6 +44,6 @@ export class TerraformData extends TerraformResource {
 
 /** Returns a `triggers_replace` entry that reruns a provisioner when the user turns etcd authentication on or off. */
 export const authTrigger = ({ auth }: Pick<Cluster, "auth">): Record<string, string> =>
-  // An edit of `auth` changes no other resource. The provisioner enables authentication in an unused cluster, and
-  // otherwise says what the user has to run.
+  // An edit of `auth` changes no other resource. The provisioner enables authentication, or says what the user has
+  // to run.
   auth === undefined ? {} : { auth: String(auth) };

@@ -17,7 +17,7 @@ const TIMEOUT_MS = 60_000;
  * checks. The function caches its result, so that the retries of `verify --wait` do not read the backups again.
  */
 export function backupsToVerify(
-  options: ConnectionOptions & { readonly afterChange?: boolean | undefined },
+  options: ConnectionOptions,
   deployed: ClusterOutputs | undefined,
   interruption: AbortSignal,
 ): VerifyOptions["backups"] {
@@ -25,7 +25,7 @@ export function backupsToVerify(
   const { name, target } = deployed;
 
   // A change may be the repair for stopped backups, and new machines may not be able to copy their backups yet.
-  const onlyMachines = (options.afterChange ?? options.afterDeploy) === true;
+  const onlyMachines = options.occasion !== undefined;
   if (onlyMachines && !TRAITS[target].inspectsMachines) return undefined;
 
   return once(async (): Promise<BackupReport | MachineReports | undefined> => {

@@ -87,7 +87,7 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
     // The verification shows its own progress.
     context.onStep?.();
     io.onLine("verifying the cluster");
-    const checks = { ...connectionTo(options), afterChange: true, waitMs: DEFAULT_WAIT_MS };
+    const checks = { ...connectionTo(options), occasion: "restore", waitMs: DEFAULT_WAIT_MS } as const;
     const verification = await verifyCluster(checks, io);
 
     const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};

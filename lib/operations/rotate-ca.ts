@@ -67,9 +67,7 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
       requireUnblocked(plan.survey.clusterState);
       return plan.changes.steps.length > 0;
     };
-    // A leaked key is most dangerous without authentication, so its absence must not hold up the next step.
-    const deploy = async () =>
-      verifyChanges(await change(context), { ...options, toleratesOpenAccess: true }, io);
+    const deploy = async () => verifyChanges(await change(context), options, io);
     return rotate(pki, isExpired, { ...context, hasPendingMembers, deploy }, options, io);
   });
 }

@@ -15,6 +15,7 @@ import { infrastructure } from "./phases/infrastructure";
 import { leavingMembers } from "./phases/leaving-members";
 import { members } from "./phases/members";
 import { newCluster } from "./phases/new-cluster";
+import { openWatches } from "./phases/open-watches";
 import type { ChangeContext, Outcome, Phase, PhaseWork, RunState } from "./phases/phase";
 import { isEmpty, needsConsent, showPlan, type ChangePlan, type Changes } from "./phases/plan";
 import { withRestoreAdvice } from "./phases/restore-advice";
@@ -30,6 +31,7 @@ const PHASES: readonly Phase[] = [
   members, // all other steps: start, join, restart and leave, one member at a time
   cleanUp, // former members, and files that need no restart
   authentication, // needs a quorum, and the certificates that the members now have
+  openWatches, // restarts the members whose watches have outlived their access
 ];
 
 export interface ChangeResult extends Changes, Outcome {
@@ -92,7 +94,7 @@ export async function planChange(context: ChangeContext, known?: DataFindings): 
   const survey = await surveyCluster(deployment, options, certificates, known);
 
   const phases: PhaseWork[] = [creation];
-  for (const phase of PHASES) phases.push(await phase(survey, context));
+  for (const phase of PHASES) phases.push(await phase(survey, context, phases));
   const work = phases.flatMap(({ summary }) => summary);
   const resources = phases.flatMap((phase) => phase.resources);
   return { survey, phases, changes: { steps: survey.steps, work, certificates, resources } };

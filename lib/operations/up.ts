@@ -13,11 +13,18 @@ import type { Io } from "../project/io";
 import { selectMembers } from "../project/options";
 import { targetOf } from "../targets";
 import { isRunByTerraform } from "../terraform/deploy-variables";
+import { enableAfterDeploy } from "./auth/after-deploy";
 import { openOptions, timeoutOf, type ClusterOptions } from "./options";
 import type { ChangeContext, ChangeOptions } from "./phases/phase";
 import { change, type ChangeResult } from "./sequence";
 import { trackChanges } from "./track-changes";
-import { DEFAULT_WAIT_MS, verifyCluster, type Verification, type VerifyProgress } from "./verify";
+import {
+  DEFAULT_WAIT_MS,
+  verifyCluster,
+  type Verification,
+  type VerifyClusterOptions,
+  type VerifyProgress,
+} from "./verify";
 
 export interface UpOptions extends ClusterOptions {
   /**
@@ -44,7 +51,7 @@ export interface UpResult extends ChangeResult {
   readonly verification?: Verification | undefined;
 }
 
-type ChangeRequest = Pick<ChangeOptions, "command" | "restart">;
+type ChangeRequest = Pick<ChangeOptions, "command" | "restart" | "endsWatches">;
 
 export type UpIo = Io & VerifyProgress;
 
@@ -71,10 +78,8 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
  */
 export async function roll({ members = [], ...options }: RollOptions, io: UpIo): Promise<UpResult> {
   const cluster = await loadCluster(options);
-  const finishesDeploy = TRAITS[cluster.target].rollFinishesDeploy || typeof cluster.auth === "boolean";
-  if (selectMembers(cluster, members).length === 0 && !finishesDeploy) {
-    throw new UsageError("name the members to restart, or use --all");
-  }
+  // A misspelt name is refused before the lock is taken.
+  selectMembers(cluster, members);
   return deploy(cluster, { command: "roll", restart: members }, options, io);
 }
 
@@ -91,14 +96,21 @@ async function deploy(
   io: UpIo,
 ): Promise<UpResult> {
   const { dryRun = false } = options;
-  const result = await withCluster(cluster, { ...options, ...request }, io, change);
+  const result = await withCluster(cluster, { ...options, ...request, endsWatches: true }, io, change);
   // Only the check waits for the last member of a roll, and compares the data of members that have started together.
   if (cluster.postDeployCheck || dryRun || request.command === "roll" || result.hasChangedMembers === true) {
     return { ...result, verification: await verifyChanges(result, options, io) };
   }
 
+  // Without a check, only the members of a new cluster are worth the wait.
+  const check = checkAfter(result, options);
+  const waits = check !== undefined && result.pendingAuth?.isNew === true;
+  const isAuthPending = waits
+    ? (await enableAfterDeploy(check, true, io)).isAuthPending
+    : result.pendingAuth !== undefined;
+
   io.onLine(uncheckedWarning(cluster));
-  if (typeof cluster.auth !== "boolean" || result.isAuthPending !== true) return result;
+  if (cluster.auth === undefined || !isAuthPending) return result;
   throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {
     remedy: authReminder(cluster.auth, commandFor("roll")),
   });
@@ -135,26 +147,34 @@ export async function withCluster<T>(
 }
 
 /**
- * Waits for the cluster to become healthy after `up` or `roll`, and returns the result of the checks. Returns undefined
- * without checking if `result.outputs` is not set, e.g. after a dry run.
+ * Enables authentication if that is still pending, waits for the cluster to become healthy, and returns the result of
+ * the checks. Returns undefined without checking if `result.outputs` is not set, e.g. after a dry run.
  */
 export async function verifyChanges(
   result: ChangeResult,
-  options: UpOptions & { readonly toleratesOpenAccess?: boolean },
+  options: UpOptions,
   io: UpIo,
 ): Promise<Verification | undefined> {
+  const check = checkAfter(result, options);
+  if (check === undefined) return undefined;
+
+  const { pendingAuth } = result;
+  const { waitMs } =
+    pendingAuth === undefined ? check : await enableAfterDeploy(check, pendingAuth.isNew, io);
+  return verifyCluster({ ...check, waitMs }, io);
+}
+
+/** Returns how to connect after a change, and how long to wait; undefined if there is nothing to check. */
+function checkAfter(result: ChangeResult, options: UpOptions): VerifyClusterOptions | undefined {
   const { outputs: deployed, resources } = result;
   if (deployed === undefined) return undefined;
 
-  const { target } = deployed;
   const isBooting = resources.some(
     ({ type, action }) => type === "aws_volume_attachment" && action !== "delete",
   );
-  const limit = timeoutOf(options, isBooting ? TRAITS[target].stepTimeoutMs : DEFAULT_WAIT_MS);
+  const limit = timeoutOf(options, isBooting ? TRAITS[deployed.target].stepTimeoutMs : DEFAULT_WAIT_MS);
   const waitMs = timeLimitMs(limit, result.databaseBytes ?? 0);
 
-  const { cluster, stack, user, toleratesOpenAccess } = options;
-  const connection = { cluster, stack, user, deployed, afterDeploy: true, afterChange: true };
-  const auth = { enablesAuth: result.isAuthPending, toleratesOpenAccess };
-  return verifyCluster({ ...connection, ...auth, postDeploy: isRunByTerraform(), waitMs }, io);
+  const { cluster, stack, user } = options;
+  return { cluster, stack, user, deployed, waitMs, occasion: isRunByTerraform() ? "deploy" : "change" };
 }

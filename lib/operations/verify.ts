@@ -2,13 +2,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { ClusterClient, isOutOfReach, settle } from "../client";
 import { listMembers } from "../client/member-status";
-import { wantsAuth } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { labelOf } from "../cluster/traits";
 import { commandFor } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { printNotice, type Progress } from "../common/print";
-import { clientOptions, withEndpoints, type ConnectionOptions } from "../connection/connect";
+import { clientOptions, isAfterDeploy, withEndpoints, type ConnectionOptions } from "../connection/connect";
 import { MissingCredentials } from "../project/credentials";
 import { definitionOf } from "../project/definition-file";
 import { authReminder } from "../project/deploy-warnings";
@@ -64,20 +63,6 @@ export interface VerifyClusterOptions
    * @default - the checks run once
    */
   readonly waitMs?: number | "default" | undefined;
-  /**
-   * Whether this verification runs at the end of `terraform apply`. If so, it tolerates work that the user still has to
-   * finish with `cdktf-etcd roll`, such as promoting new members.
-   */
-  readonly postDeploy?: boolean | undefined;
-  /** @internal Whether to finish a deploy first, by enabling authentication if the cluster is unused. */
-  readonly enablesAuth?: boolean | undefined;
-  /** @internal Whether it is only a warning if authentication is off, and the definition does not set `auth`. */
-  readonly toleratesOpenAccess?: boolean | undefined;
-  /**
-   * @internal Whether this ends `up`, `roll`, `pki rotate-ca` or `restore`. That may be a repair, so the backups
-   * are not checked, and problems of the disks are only warnings.
-   */
-  readonly afterChange?: boolean | undefined;
 }
 
 /** Default time to wait for a healthy cluster when no EC2 instance has to boot first. */
@@ -98,35 +83,45 @@ const UNREACHABLE_AFTER_MS = 90_000;
  *
  * @throws {ExternalError} if the operator's certificate or key is missing
  */
-export async function verifyCluster(
-  options: VerifyClusterOptions,
-  io: VerifyProgress,
-): Promise<Verification> {
-  try {
-    return await withEndpoints(options, io.signal, async (all, outputs) => {
-      const given = withTolerances(all, options);
-      const connection = options.postDeploy === true ? await withoutJoiningMembers(given) : given;
-      const run = options.enablesAuth === true ? enableAuthAndRunChecks : runChecks;
-      const checked = await run(connection, outputs, options, io);
-      const report = await withPkiCertificates(checked, outputs, options);
+export function verifyCluster(options: VerifyClusterOptions, io: VerifyProgress): Promise<Verification> {
+  return withConnection(options, io, async (connection, outputs) => {
+    const checked = await runChecks(connection, outputs, options, io);
+    const report = await withPkiCertificates(checked, outputs, options);
 
-      const isUnreachable = report.verdict === "unreachable";
-      const aws = isUnreachable && options.afterDeploy === true ? outputs?.aws : undefined;
-      const fix = aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true";
-      const accessAdvice = `${fix} (see docs/aws.md#your-machine), or use a machine with a route to the members`;
-      return {
-        isHealthy: report.verdict === "healthy",
-        report,
-        notVerified: aws && (await notVerifiedError("no member is reachable", accessAdvice, options)),
-        outputs,
-        joining: connection.expectation?.joining ?? [],
-        outdated: outdatedMembers(outputs),
-        earliestExpiry: options.afterDeploy === true ? earliestExpiry(report) : undefined,
-        consoleCommands: outputs === undefined ? [] : await consoleCommands(outputs, report),
-      };
+    const isUnreachable = report.verdict === "unreachable";
+    const aws = isUnreachable && isAfterDeploy(options) ? outputs?.aws : undefined;
+    const fix = aws?.sessionManager === true ? "fix Session Manager" : "set aws.sessionManager: true";
+    const accessAdvice = `${fix} (see docs/aws.md#your-machine), or use a machine with a route to the members`;
+    return {
+      isHealthy: report.verdict === "healthy",
+      report,
+      notVerified: aws && (await notVerifiedError("no member is reachable", accessAdvice, options)),
+      outputs,
+      joining: connection.expectation?.joining ?? [],
+      outdated: outdatedMembers(outputs),
+      earliestExpiry: isAfterDeploy(options) ? earliestExpiry(report) : undefined,
+      consoleCommands: outputs === undefined ? [] : await consoleCommands(outputs, report),
+    };
+  });
+}
+
+/**
+ * Calls `use` with a connection whose expectations suit the occasion.
+ *
+ * @throws {ExternalError} if the operator's certificate or key is missing
+ */
+export async function withConnection<T>(
+  options: ConnectionOptions,
+  { signal }: Progress,
+  use: (connection: ClusterConnection, outputs: ClusterOutputs | undefined) => Promise<T>,
+): Promise<T> {
+  try {
+    return await withEndpoints(options, signal, async (all, outputs) => {
+      const given = withTolerances(all, options);
+      return use(options.occasion === "deploy" ? await withoutJoiningMembers(given) : given, outputs);
     });
   } catch (error) {
-    if (options.afterDeploy !== true || !(error instanceof MissingCredentials)) throw error;
+    if (!isAfterDeploy(options) || !(error instanceof MissingCredentials)) throw error;
     throw await notVerifiedError(error.message, "copy each missing file from a machine that has it", options);
   }
 }
@@ -142,10 +137,10 @@ function earliestExpiry({ certificates = [] }: VerificationReport): Date | undef
   return new Date(Math.min(...certificates.map(({ expiresAt }) => +expiresAt)));
 }
 
-function withTolerances(connection: ClusterConnection, options: VerifyClusterOptions): ClusterConnection {
+function withTolerances(connection: ClusterConnection, { occasion }: ConnectionOptions): ClusterConnection {
   if (connection.expectation === undefined) return connection;
-  const { postDeploy: isRollPending, afterChange: toleratesDiskProblems, toleratesOpenAccess } = options;
-  const tolerances = { isRollPending, toleratesDiskProblems, toleratesOpenAccess };
+  // The command may be a repair, so problems of the disks must not fail it.
+  const tolerances = { isRollPending: occasion === "deploy", toleratesDiskProblems: occasion !== undefined };
   return { ...connection, expectation: { ...connection.expectation, ...tolerances } };
 }
 
@@ -158,7 +153,7 @@ async function notVerifiedError(reason: string, accessAdvice: string, options: C
     `${accessAdvice}; then run the same command again`,
   ];
   // A machine that cannot verify the cluster cannot have applied `auth` either.
-  if (typeof auth === "boolean") remedy.push(authReminder(auth, commandFor("roll")));
+  if (auth !== undefined) remedy.push(authReminder(auth, commandFor("roll")));
   if (postDeployCheck) remedy.push("to deploy without the check, set postDeployCheck: false");
 
   return new ExternalError(`cluster ${labelOf(deployed)} is not verified: ${reason}`, {
@@ -175,7 +170,7 @@ async function withPkiCertificates(
   outputs: ClusterOutputs | undefined,
   options: ConnectionOptions,
 ): Promise<VerificationReport> {
-  if (outputs === undefined || options.afterDeploy === true) return report;
+  if (outputs === undefined || isAfterDeploy(options)) return report;
   const cluster = await definitionOf(outputs, options);
   if (cluster?.tls?.pkiFolder === undefined) return report;
 
@@ -221,30 +216,8 @@ async function consoleCommands(
     .flatMap(({ member = "" }) => consoleCommand?.(outputs, member) ?? []);
 }
 
-/** Waits for a leader, enables authentication if the cluster is unused, and then runs the checks. */
-async function enableAuthAndRunChecks(
-  connection: ClusterConnection,
-  outputs: ClusterOutputs | undefined,
-  options: VerifyClusterOptions,
-  io: VerifyProgress,
-): Promise<VerificationReport> {
-  const cluster = outputs && (await definitionOf(outputs, options));
-  if (cluster === undefined || !wantsAuth(cluster)) return runChecks(connection, outputs, options, io);
-
-  // This check writes no key, so a new cluster can still be recognized afterwards.
-  const first = await runChecks(connection, outputs, { ...options, checks: ["one-leader"] }, io);
-  // A member that is late must not leave the others open.
-  if (first.endpoints.some(({ status }) => status?.isLeader)) {
-    const { enableIfUnused } = await import("./auth/unused-cluster.js");
-    await ClusterClient.with(clientOptions(connection), (client) => enableIfUnused(client, cluster, io));
-  }
-
-  // If the first check has failed, the time to wait is over.
-  const waitMs = first.verdict === "healthy" ? options.waitMs : undefined;
-  return runChecks(connection, outputs, { ...options, waitMs }, io);
-}
-
-async function runChecks(
+/** Runs the checks, and with `waitMs` repeats them until the cluster is healthy. */
+export async function runChecks(
   connection: ClusterConnection,
   outputs: ClusterOutputs | undefined,
   options: VerifyClusterOptions,

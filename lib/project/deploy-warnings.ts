@@ -1,6 +1,6 @@
 /** Warnings about a deploy that does not verify the cluster, or may be unable to. */
 import { networkInterfaces } from "node:os";
-import type { Cluster, ClusterIdentity } from "../cluster/cluster";
+import type { ClusterIdentity } from "../cluster/cluster";
 import { contains, parseCidr, parseIpv4 } from "../cluster/ipv4";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { labelOf } from "../cluster/traits";
@@ -25,11 +25,8 @@ export const uncheckedWarning = (cluster: ClusterIdentity): string =>
   `cluster ${labelOf(cluster)} is not verified, because postDeployCheck is false`;
 
 /** Returns the advice to apply `auth` with `roll`, after a deploy that does not connect to the members. */
-export function authReminder(auth: NonNullable<Cluster["auth"]>, rollCommand: string): string {
-  const task =
-    auth === "default" ? "if the cluster is new, enable authentication" : `if auth: ${auth} is new, apply it`;
-  return `${task} with \`${rollCommand}\` on a machine that can connect to the members`;
-}
+export const authReminder = (auth: boolean, rollCommand: string): string =>
+  `if authentication is still ${auth ? "off, enable" : "on, disable"} it with \`${rollCommand}\` on a machine that can connect to the members`;
 
 /** Returns a warning if this computer probably cannot reach the members on AWS to verify them after a deploy. */
 export function accessWarning(outputs: ClusterOutputs): string | undefined {

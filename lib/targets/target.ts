@@ -10,7 +10,7 @@ import type { MemberUsers } from "../changes/member-users";
 import type { TimeLimit } from "../changes/time-limit";
 import type { UserCredentials } from "../client";
 import type { ClusterOutputs } from "../cluster/outputs";
-import { type Diagnostic } from "../common/errors";
+import type { Diagnostic, UsageError } from "../common/errors";
 import type { DefinitionOptions } from "../project/definition-file";
 import type { Io } from "../project/io";
 import type { MachineFile } from "../rendering/machine-layout";
@@ -245,6 +245,15 @@ export interface Preparation {
   readonly infrastructure: Work;
   /** The action that runs after all member changes, with the resulting cluster state, e.g. to clean up old machines. */
   readonly cleanUp: Work<ClusterState>;
+  /**
+   * What the target needs for restarts that are not among the planned steps.
+   * @default - nothing: such a restart is like any other
+   */
+  readonly laterRestarts?: {
+    /** Returns why these members cannot be restarted; undefined if they can. */
+    refusal(names: readonly string[]): UsageError | undefined;
+    prepare(names: readonly string[]): Promise<void>;
+  };
   /** Returns a line for the user that describes a planned change to one member, such as a restart. */
   describe(step: Step): string;
   /**

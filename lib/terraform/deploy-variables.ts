@@ -6,6 +6,9 @@
  */
 export const OUTPUTS_VARIABLE = "CDKTF_ETCD_OUTPUTS";
 
+/** Environment variable that is `true` for the check at the end of the deploy that creates the cluster. */
+export const IS_NEW_VARIABLE = "CDKTF_ETCD_IS_NEW";
+
 /** Environment variable that sets how long the health check at the end of a deploy waits for a healthy cluster. */
 export const TIMEOUT_VARIABLE = "CDKTF_ETCD_TIMEOUT";
 

@@ -179,19 +179,15 @@ export interface ClusterExpectation {
    * @default - none
    */
   readonly memberUsers?: readonly string[] | undefined;
-  /**
-   * Whether etcd authentication should be enabled (`true`) or disabled (`false`). `"default"` also expects it to be
-   * enabled, for a definition that does not set `auth`.
-   * @default - not compared
-   */
-  readonly auth?: boolean | "default" | undefined;
-  /** Whether disabled authentication is only a warning if {@link auth} is `"default"`. @default false */
-  readonly toleratesOpenAccess?: boolean | undefined;
+  /** Whether etcd authentication should be enabled (`true`) or disabled (`false`). @default - not compared */
+  readonly auth?: boolean | undefined;
+  /** Whether `cdktf-etcd roll` only restarts a member with `--allow-downtime`. For advice. @default false */
+  readonly restartNeedsDowntime?: boolean | undefined;
   /** Whether a RAM disk or a nearly full disk is only a warning. @default false */
   readonly toleratesDiskProblems?: boolean | undefined;
   /**
-   * Whether the members still need a rolling update (`cdktf-etcd roll`). If so, an unexpected etcd {@link release} or
-   * {@link auth} setting is a warning instead of a failure.
+   * Whether the members still need a rolling update (`cdktf-etcd roll`). If so, an unexpected etcd {@link release} is
+   * a warning instead of a failure.
    * @default false
    */
   readonly isRollPending?: boolean | undefined;

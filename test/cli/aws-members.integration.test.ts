@@ -135,33 +135,31 @@ test("verify: never enables authentication, except at the end of a deploy", asyn
   expect((await run("verify --wait --checks one-leader")).code).toBe(EXIT.unhealthy);
   expect(await etcdctl("auth status")).toContain("Status: false");
 
-  expect(await run("verify --post-deploy --checks one-leader")).toMatchObject({ code: EXIT.ok });
+  await etcdctl("put /app/colour green");
+  const strict = "verify --post-deploy --strict --checks open-watches";
+  expect(await run(strict)).toMatchObject({ code: EXIT.ok });
   expect(await etcdctl("auth status")).toContain("Status: true");
 
   await etcdctl("auth disable");
   for (const user of ["root", "operator", "etcd-1"]) await etcdctl(`user delete ${user}`);
 });
 
-test("verify: fails at the end of a deploy if a cluster in use is open, and auth is not set", async () => {
-  deployed();
-  define(undefined);
-  await etcdctl("put /app/colour green");
-  const { code, stdout } = await run("verify --post-deploy --checks one-leader");
-  expect(code).toBe(EXIT.unhealthy);
-  expect(stdout).toContain("set auth: true");
-  expect(await etcdctl("auth status")).toContain("Status: false");
-});
+test.each([undefined, true])(
+  "verify: fails at the end of a deploy if auth: %s needs consent, and names roll",
+  async (auth) => {
+    deployed();
+    define(auth);
+    await etcdctl("user add shop --no-password");
+    onTestFinished(async () => void (await etcdctl("user delete shop")));
 
-test("verify: only warns about auth: true at the end of a deploy to a cluster in use, and names roll", async () => {
-  deployed();
-  define(true);
-  await etcdctl("put /app/colour green");
-  const afterDeploy = await run("verify --post-deploy --checks auth-setting");
-  expect(afterDeploy.code, afterDeploy.stdout + afterDeploy.stderr).toBe(EXIT.ok);
-  expect(afterDeploy.stdout).toContain("Run `cdktf-etcd roll`");
-  expect((await run("verify --checks one-leader")).code).toBe(EXIT.unhealthy);
-  expect((await run("verify --skip auth-setting")).code).toBe(EXIT.usage);
-});
+    const { code, stdout, stderr } = await run("verify --post-deploy --checks one-leader");
+    expect(code, stdout).toBe(EXIT.external);
+    expect(stdout).toMatch(/shop +none/);
+    expect(stderr).toMatch(/authentication is still off.*\n.*`cdktf-etcd roll`/);
+    expect(await etcdctl("auth status")).toContain("Status: false");
+    expect((await run("verify --skip auth-setting")).code).toBe(EXIT.usage);
+  },
+);
 
 test("verify: reports the missing users of members, once authentication is enabled", async () => {
   deployed();

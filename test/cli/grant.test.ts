@@ -2,12 +2,14 @@ import { execFile } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { WATCH_MARK } from "../../lib/access/watch-mark";
 import { EXIT } from "../../lib/cli/exit-codes";
-import { ClusterClient } from "../../lib/client";
+import { ClusterClient, MemberClient } from "../../lib/client";
 import { STACK } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
 import { cli, inEmptyFolder, type InProcessResult } from "../support/in-process";
+import { connect } from "../support/load/etcd-connection";
 import { GrpcProxy } from "../support/network/grpc-proxy";
 import { RawCluster } from "../support/raw-cluster";
 import { stopAfterFailure } from "../support/stop-after-failure";
@@ -16,6 +18,9 @@ import { temporaryFolder } from "../support/temporary-folder";
 const APP = "/micro/user-srv/";
 /** The machine that runs the tests may be busy. */
 const LONG_TIMEOUT = ["--call-timeout", "20s"];
+
+// eslint-disable-next-line @typescript-eslint/unbound-method -- it is called with `apply`
+const CALL = MemberClient.prototype.call;
 
 beforeEach(() => void inEmptyFolder());
 
@@ -91,6 +96,14 @@ unchanged user my-app
 unchanged role my-app to user my-app`);
   });
 
+  test("--revoke fails while authentication is off, although it changes the role", async () => {
+    await grant("my-app", "--prefix", "/mistake/", "--read");
+    const { code, stdout, stderr } = await grant("my-app", "--prefix", "/mistake/", "--revoke");
+    expect(code).toBe(EXIT.external);
+    expect(stdout).toContain("revoked   read on /mistake/*");
+    expect(stderr).toContain("error: my-app only loses this access when authentication is enabled");
+  });
+
   test("refuses a password and a role that an application has created, and its advice takes them away", async () => {
     const intruder = "it's $(me)";
     await cluster.etcdctl(["user", "add", "victim:hunter2"]);
@@ -144,28 +157,56 @@ users with full access: operator and root
     }
   });
 
-  test("--revoke revokes only the given permissions", async () => {
-    await grant("my-app", "--prefix", "/b", "--prefix", "/b/", "--read", "--write");
-    // Permissions that only other tools create: for a single key, and for ranges that are not prefixes.
-    await cluster.etcdctl(["role", "grant-permission", "my-app", "readwrite", "/b"]);
-    await cluster.etcdctl(["role", "grant-permission", "my-app", "read", "/c", "/e"]);
-    await cluster.etcdctl(["role", "grant-permission", "my-app", "read", "/x", "--from-key"]);
-    const part = await grant("my-app", "--prefix", "/b", "--write", "--revoke");
-    expect(part.stdout).toBe(`revoked   write on /b* from role my-app
+  /** Runs the commands of a remedy, which already have the options of the connection. */
+  async function follow(stderr: string): Promise<void> {
+    const lines = stderr.match(/(?<=^ +)cdktf-etcd .+$/gm) ?? expect.fail(stderr);
+    for (const line of lines) {
+      if (line.startsWith("cdktf-etcd etcdctl")) await runInShell([line.replace("cdktf-etcd ", "")]);
+      else {
+        const { stdout } = await promisify(execFile)("sh", ["-c", `printf '%s\\0' ${line}`]);
+        const result = await cli(...stdout.split("\0").slice(1, -1), ...LONG_TIMEOUT);
+        expect(result.code, result.stderr).toBe(EXIT.ok);
+      }
+    }
+  }
+  const can = (name: string, ...args: string[]): Promise<boolean> =>
+    etcdctlAs(name, ...args).then(
+      () => true,
+      (error: unknown) => (String(error).includes(DENIED) ? false : Promise.reject(error as Error)),
+    );
+  const asOperator = async (...lines: string[]): Promise<void> => {
+    for (const line of lines) await cluster.etcdctl(line.split(" "));
+  };
+
+  test("--revoke revokes only the named access, in each spelling of a prefix", async () => {
+    await grant("my-app", "--prefix", "/b*", "--prefix", "/f/*", "--prefix", "/g*", "--read", "--write");
+    // Permissions that only other tools create: for ranges that are not prefixes.
+    await asOperator(
+      "role grant-permission my-app read /c /e",
+      "role grant-permission my-app read /x --from-key",
+    );
+    const part = await grant("my-app", "--prefix", "/b", "--prefix", "/f/", "--write", "--revoke");
+    expect(part).toEqual({
+      code: EXIT.ok,
+      stdout: `revoked   write on /b* from role my-app
+revoked   write on /f/* from role my-app
 
 USER    ROLE    ACCESS          KEYS
-my-app  my-app  read and write  /b
 my-app  my-app  read            /b*
-my-app  my-app  read and write  /b/*
 my-app  my-app  read            /c up to /e
+my-app  my-app  read            /f/*
+my-app  my-app  read and write  /g*
 my-app  my-app  read and write  /micro/user-srv/*
 my-app  my-app  read            /x and all greater keys
 
 users with full access: operator and root
-`);
-    expect((await grant("my-app", "--prefix", "/b", "--prefix", APP, "--revoke")).stdout).toContain(
-      "revoked   read and write on /micro/user-srv/* from role my-app\n",
-    );
+`,
+      // Only the loss of read access concerns watches.
+      stderr: "",
+    });
+
+    const whole = await grant("my-app", "--prefix", "/b*", "--prefix", `${APP}*`, "--revoke");
+    expect(whole.stdout).toContain("revoked   read and write on /micro/user-srv/* from role my-app\n");
     expect((await grant("my-app", "--prefix", APP, "--revoke")).stdout.split("\n")[0]).toBe(
       "nothing to revoke: role my-app has no permission to read and write /micro/user-srv/*",
     );
@@ -173,13 +214,96 @@ users with full access: operator and root
     expect((await grant("my-ap", "--prefix", APP, "--revoke")).stderr).toMatch(
       /^error: user my-ap not found\n/,
     );
+
+    // Without a project, the advice is to delete the mark after a restart.
+    expect(whole.stderr).toMatch(/^warning: open watches .*\n.*`cdktf-etcd roll` in the cluster's project/);
+    await runInShell(whole.stderr.match(/etcdctl [^`]+/g) ?? []);
+    expect((await grant("my-app")).stderr).toBe("");
+  });
+
+  test("--all-keys --revoke reaches every permission of the user's own role", async () => {
+    await grant("my-app", "--all-keys", "--read", "--revoke");
+    expect((await grant("my-app")).stdout).toMatch(/KEYS\nmy-app +my-app +write +\/g\*\n\n/);
+    await grant("my-app", "--all-keys", "--revoke");
+    expect((await grant("my-app")).stdout).toMatch(/KEYS\nmy-app +my-app +none\n\n/);
+  });
+
+  test.each([
+    [
+      "a shorter prefix",
+      ["role grant-permission NAME read / --prefix", "role grant-permission NAME read /other/ --prefix"],
+    ],
+    ["a longer prefix", ["role grant-permission NAME read /shop/a --prefix"]],
+    ["all keys", ["role grant-permission NAME read  --prefix"]],
+    ["a single key", ["role grant-permission NAME read /shop/a"]],
+    ["a range", ["role grant-permission NAME read /r /t"]],
+    ["all greater keys", ["role grant-permission NAME read /r --from-key"]],
+    [
+      "a shared role",
+      ["role add team", "role grant-permission team read /shop/ --prefix", "user grant-role NAME team"],
+    ],
+    ["root", ["user grant-role NAME root"]],
+  ])(
+    "--revoke changes nothing if access remains through %s, and its advice removes it",
+    async (title, lines) => {
+      const name = title.replaceAll(" ", "-").replace("root", "admin");
+      await grant(name, "--prefix", "/shop/", "--read", "--write");
+      await asOperator(...lines.map((line) => line.replace("NAME", name)), `del ${WATCH_MARK}`);
+      const before = await grant(name);
+
+      const { code, stderr } = await grant(name, "--prefix", "/shop/", "--read", "--revoke");
+      expect(code, stderr).toBe(EXIT.usage);
+      expect(await grant(name)).toEqual(before);
+
+      await follow(stderr);
+      expect(await can(name, "get", "/shop/a")).toBe(false);
+      expect(await can(name, "put", "/shop/a", "1")).toBe(true);
+      expect((await grant(name)).stderr).toContain("open watches");
+    },
+  );
+
+  test("--revoke does not advise taking root from the operator", async () => {
+    const { code, stderr } = await grant("operator", "--all-keys", "--revoke");
+    expect(code).toBe(EXIT.usage);
+    expect(stderr).toMatch(/is an administrator/);
+    expect(stderr).not.toContain("revoke-role");
+  });
+
+  test.each([
+    ["alone", []],
+    ["beside one that begins at the same key", ["role grant-permission NAME read /app/"]],
+  ])("--write --revoke never denies a read, with a permission %s", async (title, lines) => {
+    const name = title.split(" ")[0]!;
+    await asOperator(`role add ${name}`, ...lines.map((line) => line.replace("NAME", name)));
+    await grant(name, "--prefix", "/app/", "--read", "--write");
+    const { clientAuthority } = cluster.secrets!;
+    const files = { caFile: clientAuthority.caFile, ...(await clientAuthority.issue(name)) };
+    const etcd = connect(cluster.endpoints[0]!, files, 20_000);
+    onTestFinished(() => etcd.close());
+
+    // A read after each request shows every state in which a kill could leave the user.
+    const denied: string[] = [];
+    const send = vi.spyOn(MemberClient.prototype, "call");
+    onTestFinished(() => send.mockRestore());
+    send.mockImplementation(async function (this: MemberClient, ...args) {
+      const result = await CALL.apply(this, args);
+      await etcd.get("/app/a").catch((error: unknown) => denied.push(String(error)));
+      return result;
+    });
+    const { code, stdout } = await grant(name, "--prefix", "/app/", "--write", "--revoke");
+
+    expect(code).toBe(EXIT.ok);
+    expect(send).toHaveBeenCalled();
+    expect(denied).toEqual([]);
+    expect(stdout).not.toContain(`${name}:`);
+    expect(await can(name, "put", "/app/a", "1")).toBe(false);
   });
 
   test("lists the permissions of all users", async () => {
     expect((await grant()).stdout).toMatch(
       /^dashboard +dashboard +read +\/micro\/\*$.*^operator +root +read and write +all keys$/ms,
     );
-    const { stdout } = await grant("dashboard", "--prefix", "/é \n", "--write", "--output", "json");
+    const { stdout } = await grant("dashboard", "--prefix", "/é \n*", "--write", "--output", "json");
     const base64 = (text: string): string => Buffer.from(text, "latin1").toString("base64");
     const own = { role: "dashboard", prefix: "/micro/", key: base64("/micro/"), rangeEnd: base64("/micro0") };
     expect(JSON.parse(stdout)).toEqual({
@@ -260,10 +384,10 @@ describe("grant with passwords", () => {
 
   test("works if the client logs in with a password", async () => {
     vi.stubEnv("ETCDCTL_PASSWORD", "root's");
-    const wide = ["my-app", "--user", "root", "--prefix", "/a/", "--prefix", "/b", "--read", "--write"];
+    const wide = ["my-app", "--user", "root", "--prefix", "/a/", "--prefix", "/b*", "--read", "--write"];
     const { code, stdout, stderr } = await grant(...wide);
     expect(code).toBe(EXIT.ok);
-    expect(stderr).toContain("warning: the prefix /b matches /b/a, but also /b2/a\n");
+    expect(stderr).toBe("");
     expect(stdout).toContain("granted   read and write on /a/* to role my-app\n");
     const narrower = await grant("my-app", "--user", "root", "--prefix", "/a/", "--read", "--revoke");
     expect(narrower.stdout).toContain("my-app  my-app  write           /a/*");
@@ -325,7 +449,9 @@ test.each<[string[], string[]]>([
   [["my-app", "--read"], ["--prefix or --all-keys is required"]],
   [["--prefix", "/a", "--read"], ["the user name is missing"]],
   [["my-app", "--prefix", "", "--read"], ["--prefix must not be empty"]],
-  [["my-app", "--prefix", "/a/*", "--read"], ["--prefix must be the beginning of the keys, without *"]],
+  [["my-app", "--prefix", "/a", "--read"], ["use /a/ for the keys below it, or '/a*'"]],
+  [["my-app", "--prefix", "/a/**", "--read"], ["more than one *"]],
+  [["my-app", "--prefix", "*", "--read"], ["for all keys, use --all-keys"]],
   [["root", "--prefix", "/a", "--read"], ["root already has access to all keys"]],
   [["", "--prefix", "/a", "--read"], ["the user name must not be empty"]],
   [
@@ -337,10 +463,10 @@ test.each<[string[], string[]]>([
     ["--prefix or --all-keys is required", "cannot be combined with --revoke"],
   ],
   [
-    ["my-app", "--prefix", "/a", "--read", "--password-file", "nowhere"],
+    ["my-app", "--prefix", "/a/", "--read", "--password-file", "nowhere"],
     ["cannot read --password-file nowhere: no such file or directory"],
   ],
-  [["my-app", "--prefix", "/a", "--read", "--password-file", "/dev/null"], ["/dev/null is empty"]],
+  [["my-app", "--prefix", "/a/", "--read", "--password-file", "/dev/null"], ["/dev/null is empty"]],
 ])("grant: rejects the options %j", async (args, words) => {
   const { code, stdout, stderr } = await cli("grant", ...args, "--endpoints", "http://127.0.0.1:1");
   expect({ code, stdout }).toEqual({ code: EXIT.usage, stdout: "" });

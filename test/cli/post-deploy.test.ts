@@ -62,7 +62,9 @@ test("post-deploy check: fails without the operator's key, and names the file an
   const { code, stderr } = await check();
   expect(code, stderr).toBe(EXIT.external);
   expect(stderr).toContain(tls.keyFile);
-  expect(stderr).toMatch(/resources exist[^]*auth: true.*`cdktf-etcd roll`.*\n.*postDeployCheck: false/);
+  expect(stderr).toMatch(
+    /resources exist[^]*still off, enable.*`cdktf-etcd roll`.*\n.*postDeployCheck: false/,
+  );
 });
 
 test("post-deploy check: names the roll for a new release, and verify fails until then", async () => {

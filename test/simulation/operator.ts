@@ -194,7 +194,7 @@ export class Operator {
     // A restore cannot know of a change after its plan if no disk has that change any more.
     const isOnDisk = [...oldData.values()].some((data) => data.cluster === old && data.users === before);
     const known = isOnDisk ? before : shown;
-    if (!after.isEnabled && (auth === "default" ? known?.isEnabled === true : auth))
+    if (!after.isEnabled && (auth ?? known?.isEnabled === true))
       fail("the members serve without authentication");
 
     if (wantsBackupUsers || shown === undefined || !mustStay(known)) {

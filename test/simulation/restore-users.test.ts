@@ -48,7 +48,7 @@ const round = fc.record({
 });
 const sequences = fc.record({
   size: fc.constantFrom(1, 3, 3),
-  auth: fc.constantFrom<Restores["auth"]>("default", "default", true, false),
+  auth: fc.constantFrom<Restores["auth"]>(undefined, undefined, true, false),
   isIdle: fc.boolean(),
   /** The users in two backups, and the present ones. */
   users: fc.tuple(anyUsers, anyUsers, anyUsers),
@@ -154,7 +154,7 @@ async function playRounds(rounds: Partial<Round>[], settings: Partial<Sequence> 
   const covered = new Set<string>();
   const sequence: Sequence = {
     size: 3,
-    auth: "default",
+    auth: undefined,
     isIdle: true,
     users: ["changed", "changed", "changed"],
     rounds: rounds.map((one) => ({ ...ROUND, ...one })),

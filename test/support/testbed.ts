@@ -129,6 +129,22 @@ export class Testbed {
     return succeeds(this.finish(args, running));
   }
 
+  /** Suspends a command at a moment, during an action. The command must succeed afterwards. @returns its output */
+  async pausedAt(args: readonly string[], moment: RegExp, action: () => Promise<unknown>): Promise<string> {
+    const running = this.startUntil(args, "SIGSTOP", moment);
+    await printed(running, /sending SIGSTOP/);
+    await action().finally(() => endGroup(running.child, "SIGCONT"));
+    return succeeds(this.finish(args, running));
+  }
+
+  /** Kills a command when `moment` resolves, unless it has ended by then. */
+  async killAfter(args: readonly string[], moment: Promise<unknown>): Promise<void> {
+    const running = this.driver.start([process.execPath, ...CLI, ...args]);
+    await Promise.race([moment, running.result]);
+    endGroup(running.child, "SIGKILL");
+    await this.finish(args, running);
+  }
+
   /** Checksums of the files in `pki`; undefined without that folder. */
   pki(): Record<string, string> | undefined {
     const folder = join(this.driver.folder, "pki");

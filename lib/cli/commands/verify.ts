@@ -4,7 +4,7 @@ import { UsageError } from "../../common/errors";
 import { printLine } from "../../common/print";
 import { verifyCluster, type Verification, type VerifyClusterOptions } from "../../operations/verify";
 import { durationMs, oneOf, splitList } from "../../project/options";
-import { TIMEOUT_VARIABLE } from "../../terraform/deploy-variables";
+import { IS_NEW_VARIABLE, TIMEOUT_VARIABLE } from "../../terraform/deploy-variables";
 import { isStep } from "../../terraform/step-error";
 import type { VerifyOptions } from "../../verification";
 import { authSetting } from "../../verification/checks/authentication";
@@ -46,13 +46,16 @@ export function declare(program: CliCommand): void {
     .addOption(
       new Option(
         "--post-deploy",
-        "for Terraform: implies --wait, ignores ETCDCTL_* variables, and enables authentication in an unused cluster",
-      ).hideHelp(),
+        "for Terraform: implies --wait, ignores ETCDCTL_* variables, and enables authentication",
+      )
+        .conflicts("endpoints")
+        .hideHelp(),
     )
     .runs((signal, options: VerifyCommandOptions) => verify(options, signal));
 }
 
-interface VerifyCommandOptions extends Omit<VerifyClusterOptions, "checks" | "skip" | "waitMs"> {
+interface VerifyCommandOptions extends Omit<VerifyClusterOptions, "checks" | "skip" | "waitMs" | "occasion"> {
+  readonly postDeploy?: boolean | undefined;
   /** The duration of `--wait`; `true` if the option has no value. */
   readonly wait?: string | true | undefined;
   readonly checks?: string | undefined;
@@ -91,9 +94,14 @@ async function parseAndVerify(options: VerifyCommandOptions, signal: AbortSignal
   // `--report` files like any other failure.
   const checks = parseChecks(options);
   const skip = splitList(options.skip ?? "");
-  const lastStep = { afterDeploy: options.postDeploy, enablesAuth: options.postDeploy };
-  const parsed = { ...options, ...lastStep, checks, skip, waitMs: parseWait(options) };
-  return verifyCluster(parsed, { signal, onLine: printLine, showWait });
+  const parsed = { ...options, checks, skip, waitMs: parseWait(options) };
+  const io = { signal, onLine: printLine, showWait };
+  if (options.postDeploy !== true) return verifyCluster(parsed, io);
+
+  const { enableAfterDeploy } = await import("../../operations/auth/after-deploy.js");
+  const afterDeploy = { ...parsed, occasion: "deploy" } as const;
+  const { waitMs } = await enableAfterDeploy(afterDeploy, process.env[IS_NEW_VARIABLE] === "true", io);
+  return verifyCluster({ ...afterDeploy, waitMs }, io);
 }
 
 function parseWait({ wait, postDeploy }: VerifyCommandOptions): VerifyClusterOptions["waitMs"] {

@@ -115,6 +115,11 @@ export class DeployedMembers extends Construct {
     });
   }
 
+  /** Terraform expression for whether the cluster had no instance at the time of the plan. */
+  get isEmpty(): string {
+    return `length(${this.instances}) == 0`;
+  }
+
   /** Makes `terraform plan` fail for a deployed cluster if a tag of an EC2 instance is "known after apply". */
   addKnownTagsCheck(instances: readonly Instance[]): void {
     // The tags of a cluster.yaml are plain text.
@@ -127,7 +132,7 @@ export class DeployedMembers extends Construct {
     // One unknown value makes all tags unknown, including REPLACES_TAG. Conditions cannot test for unknown values, so
     // this check uses a `count`, which Terraform requires to be known.
     new DataAwsPartition(this, "tags_of_a_running_cluster_must_be_known", {
-      count: Token.asNumber(`\${length(${this.instances}) == 0 ? 0 : ${zero}}`),
+      count: Token.asNumber(`\${${this.isEmpty} ? 0 : ${zero}}`),
     });
   }
 

@@ -1,14 +1,15 @@
 /** The configuration of Kubernetes or Patroni, and what it still needs before it can use the cluster. */
 import { existsSync } from "node:fs";
 import { prefixOf } from "../../access/permissions";
-import { ROOT, readUserState } from "../../access/users";
+import { formatPrefix } from "../../access/prefix";
+import { readNames, readUserState, ROOT } from "../../access/users";
 import type { Cluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { checkClientNames, OPERATOR, pkiLayout } from "../../cluster/pki-layout";
 import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError, type Diagnostic } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
-import { printWarning } from "../../common/print";
+import { printNotice, printWarning } from "../../common/print";
 import { clientConfiguration, type ClientConfiguration } from "../../connection/client-configuration";
 import { withMembers } from "../../connection/connect";
 import { deployedOutputs } from "../../connection/deployed";
@@ -16,8 +17,8 @@ import type { EndpointOptions } from "../../connection/endpoint-options";
 import { clientLeaf } from "../../pki/inventory";
 import type { LeafPlan } from "../../pki/plan";
 import { definitionOf } from "../../project/definition-file";
-import { usersWithPassword } from "./authentication";
-import { passwordCommands, passwordFileOf } from "./grant";
+import { passwordCommands, passwordFileOf } from "./grant-commands";
+import { findPasswords } from "./passwords";
 
 export interface ApplicationConfiguration extends ClientConfiguration {
   /** The key prefixes that the application's user can read and write. @default - unknown */
@@ -61,7 +62,7 @@ export async function applicationConfiguration(
   const asOperator = { cluster: given.cluster, stack: given.stack, deployed };
   const found = await readUser(user, isPatroni, asOperator, signal);
 
-  const hasAuth = cluster?.auth === true || (found?.isAuthEnabled ?? cluster?.auth === "default");
+  const hasAuth = cluster?.auth === true || found?.isAuthEnabled === true;
   const needsPassword = isPatroni && (hasAuth || !leaf.hasCommonName);
   const certificate = missingCertificate(client, leaf, needsPassword);
   const access = missingAccess(found, leaf, { hasAuth, needsPassword });
@@ -141,15 +142,16 @@ function readUser(
   signal: AbortSignal,
 ): Promise<FoundUser | undefined> {
   return withMembers(options, signal, async (client) => {
-    const { member, value } = await client.hedged((member) => readUserState(member, name), { signal });
-    const { isAuthEnabled, userExists: exists, roles } = value;
+    const { member, value: names } = await client.hedged(readNames, { signal });
+    const { exists, roles } = await readUserState(member, names, name);
+    const progress = { signal, onLine: printNotice };
 
     return {
       name,
-      isAuthEnabled,
+      isAuthEnabled: names.isAuthEnabled,
       exists,
       isRoot: roles.some((role) => role.name === ROOT),
-      lacksPassword: isPatroni && exists && (await usersWithPassword(member, [name], signal)).length === 0,
+      lacksPassword: isPatroni && exists && (await findPasswords(member, [name], progress)).length === 0,
       prefixes: roles
         .flatMap(({ permissions }) => permissions)
         .filter(({ canRead, canWrite }) => canRead && canWrite)
@@ -184,7 +186,7 @@ function missingAccess(
     return isRoot ? [] : [{ what: "a user with the role root", commands: [`${grant} --root`] }];
   }
 
-  const access = `--prefix ${quoteForShell(prefixes[0] || "/service/SCOPE/")} --read --write`;
+  const access = `--prefix ${formatPrefix(prefixes[0] || "/service/SCOPE/")} --read --write`;
   const hasKeys = isRoot || prefixes.length > 0;
   const keys = hasKeys ? [] : ["access to its keys (SCOPE is the scope in patroni.yml)"];
   const login = isAuthEnabled ? "" : ` --password-file ${passwordFileOf(leaf.keyFile)}`;

@@ -1,18 +1,22 @@
-/** Plans and applies the key `auth` of the definition, for `up`, `roll` and `restore`. */
-import { grantRoot, hasPassword, isAuthEnabled, rolesOf, ROOT } from "../../access/users";
-import { OPEN_ACCESS_WARNING, presentAuthentication } from "../../backups/authentication";
-import { withTemporaryFolder } from "../../backups/snapshot-file";
-import { conflictOf, managedUsers } from "../../changes/member-users";
+/** Plans and applies the key `auth` of the definition, for `up`, `roll`, `restore` and a deploy. */
+import { applySteps, disableAuth, enableAuth } from "../../access/apply";
+import { deleteUser } from "../../access/compare";
+import { permissionTable } from "../../access/permission-table";
+import { isAuthEnabled, readNames, readUsers, ROOT, type User } from "../../access/users";
+import { listOf, OPEN_ACCESS_WARNING } from "../../backups/authentication";
+import { compareAdministrators, managedUsers, type Administrator } from "../../changes/member-users";
 import { untilAccepted } from "../../changes/membership";
 import type { ClusterClient, MemberClient } from "../../client";
 import { hasManagedPki, type Cluster } from "../../cluster/cluster";
 import { OPERATOR } from "../../cluster/pki-layout";
+import { labelOf } from "../../cluster/traits";
 import { commandFor, quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
-import { printNotice, type Progress } from "../../common/print";
+import type { Progress } from "../../common/print";
 import { applicationLeaves } from "../../pki/inventory";
 import { planPki, type LeafPlan } from "../../pki/plan";
+import { findPasswords } from "./passwords";
 
 /**
  * Returns the client certificates of applications that could not log in with etcd authentication enabled, because they
@@ -31,92 +35,98 @@ export const lockedOut = (
 export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
   `warning: applications that cannot log in will be locked out: ${joinAnd(leaves.map(({ owner }) => owner))}`;
 
-/** Lists etcd's users. The request goes through the Raft log, so the member is up to date afterwards. */
-export const listUsers = (member: MemberClient) => member.call(({ auth }, call) => auth.userList(call));
+export interface AuthPlan {
+  readonly member: MemberClient;
+  /** Our users that need a change. */
+  readonly administrators: readonly Administrator[];
+  /** Whether authentication has to be turned on or off. */
+  readonly switches: boolean;
+  readonly summary: readonly string[];
+  /** The lines about who loses access, and who keeps it unexpectedly. In an existing cluster, they need consent. */
+  readonly concerns: readonly string[];
+}
+
+export interface AuthRequest {
+  /** Whether this run has created the cluster. No application depends on it yet, so nothing may keep it open. */
+  readonly isNew: boolean;
+  /** Is called with the latest plan before it is applied, and throws to prevent that. */
+  readonly review: (plan: AuthPlan) => Promise<void> | void;
+}
 
 /**
- * Plans how to enable or disable etcd's authentication, as the cluster definition's `auth` setting demands. Changes
- * nothing. `auth` must be `true` or `false`.
+ * Plans how to enable or disable authentication. `cluster.auth` must be a boolean.
  *
- * @returns the plan, which includes:
- * - `missing`: the users that still need the root role
- * - `switches`: whether authentication has to be turned on or off
- * - `summary`: the lines to print
- * @throws {UsageError} if an application seems to use a user name that cdktf-etcd reserves, such as a member's name.
- * That application would get the root role.
- * @throws EndpointProblem if an etcd request fails
+ * @throws {UsageError} if an application seems to use the name of one of our users, and would get the role root
+ * @throws EndpointProblem
  */
-export async function planAuth(client: ClusterClient, cluster: Cluster, context: Progress) {
-  const { signal, onLine } = context;
-  const { member, value } = await client.hedged(listUsers, { signal });
-  const { users } = value;
-  const isEnabled = await isAuthEnabled(member);
+export async function planAuth(
+  client: ClusterClient,
+  cluster: Cluster,
+  isNew: boolean,
+  progress: Progress,
+): Promise<AuthPlan> {
+  const { member, value: names } = await client.hedged(readNames, progress);
+  const switches = names.isAuthEnabled !== cluster.auth;
+  const enables = switches && cluster.auth === true;
 
   const managed = managedUsers(cluster);
-  const existing = managed.filter((name) => users.includes(name));
-  const enables = cluster.auth === true && !isEnabled;
-  const applications = enables ? lockedOut(cluster, users, []) : [];
-  const gatewayUsers = applications.map(({ owner }) => owner).filter((owner) => users.includes(owner));
-  const withPassword = await usersWithPassword(member, [...existing, ...gatewayUsers], signal, onLine);
-  const roles = await Promise.all(existing.map((name) => rolesOf(member, name)));
+  const selected = names.users.filter((name) => enables || managed.includes(name));
+  const users = await readUsers(member, selected);
+  const withPassword = await findPasswords(member, selected, progress);
 
-  const conflicts = existing.flatMap((name, index) =>
-    conflictOf(name, roles[index]!, withPassword.includes(name)).map((reason) => ({ name, reason })),
-  );
-  if (conflicts.length > 0) throw conflictError(conflicts, isEnabled);
+  const compared = compareAdministrators(managed, users, withPassword);
+  const conflicting = compared.filter(({ conflicts }) => conflicts.length > 0);
+  if (conflicting.length > 0 && !(isNew && enables)) throw conflictError(conflicting, names.isAuthEnabled);
+  const administrators = compared.map(replacedIfConflicting).filter(({ steps }) => steps.length > 0);
 
-  const missing = managed.filter((name) => roles[existing.indexOf(name)]?.includes(ROOT) !== true);
-  const switches = isEnabled !== cluster.auth;
-  const summary = missing.length === 0 ? [] : [`grant the role root to ${joinAnd(missing)}`];
-  if (switches && isEnabled) summary.push(`disable authentication: ${OPEN_ACCESS_WARNING}`);
-  if (enables) {
-    summary.push(
-      "enable authentication",
-      "  Patroni and APISIX then need a password, and a certificate without a common name",
-      `  open watches keep their access until the members restart: \`${commandFor("roll")} --all\``,
-    );
-    const leaves = lockedOut(cluster, users, withPassword);
-    if (leaves.length > 0) {
-      summary.push(`${lockoutWarning(leaves)}; first create their users with ${quotedCommand("grant")}`);
-    }
+  const summary = administrators.length === 0 ? [] : [`grant the role root to ${namesOf(administrators)}`];
+  const plan = { member, administrators, switches, summary, concerns: [] };
+  if (!switches) return plan;
+  if (!enables) return { ...plan, concerns: [`disable authentication: ${OPEN_ACCESS_WARNING}`] };
+
+  const others = users.filter(({ name }) => !managed.includes(name));
+  const leaves = isNew ? [] : lockedOut(cluster, names.users, withPassword);
+  const concerns = [...describeLockout(leaves), ...describeOthers(others, withPassword)];
+  summary.push("enable authentication");
+  if (concerns.length > 0) {
+    summary.push("  Patroni and APISIX then need a password, and a certificate without a common name");
   }
-  return { member, users, missing, switches, summary };
+  return { ...plan, concerns };
 }
 
-/**
- * Returns the users in `names` that have a password. If authentication is off, this downloads a snapshot, because
- * nothing else shows who has one.
- */
-export async function usersWithPassword(
-  member: MemberClient,
-  names: readonly string[],
-  signal: AbortSignal,
-  onLine = printNotice,
-): Promise<string[]> {
-  if (names.length === 0 || (await isAuthEnabled(member))) {
-    const answers = await Promise.all(names.map((name) => hasPassword(member, name)));
-    return names.filter((_, index) => answers[index]);
-  }
+const namesOf = (administrators: readonly Administrator[]): string =>
+  joinAnd(administrators.map(({ name }) => name));
 
-  const saved = await withTemporaryFolder((folder) =>
-    presentAuthentication({ client: member, hasQuorum: true }, { folder, signal, onLine }),
-  );
-  if (saved !== undefined) return names.filter((name) => Boolean(saved.users.get(name)?.passwordHash));
-  throw new ExternalError(`cannot read the users in the database of ${member.endpoint.label}`, {
-    remedy: `run ${quotedCommand("verify")}; if \`up\` has to repair the member, set auth: keep for that run`,
-  });
+/** Plans to create a user again if a client has taken its name, because that client may know its password. */
+function replacedIfConflicting(administrator: Administrator): Administrator {
+  const { name, conflicts } = administrator;
+  if (conflicts.length === 0) return administrator;
+
+  const created = compareAdministrators([name], [], []).flatMap(({ steps }) => steps);
+  return { ...administrator, steps: [deleteUser(name), ...created] };
 }
 
-function conflictError(
-  conflicts: readonly { name: string; reason: string }[],
-  isEnabled: boolean,
-): UsageError {
-  const names = conflicts.map(({ name }) => name);
+function describeLockout(leaves: readonly LeafPlan[]): string[] {
+  if (leaves.length === 0) return [];
+  return [`${lockoutWarning(leaves)}; first create their users with ${quotedCommand("grant")}`];
+}
+
+function describeOthers(others: readonly User[], withPassword: readonly string[]): string[] {
+  if (others.length === 0) return [];
+
+  const table = permissionTable(others).replace(/^/gm, "  ").split("\n");
+  const names = others.map(({ name }) => name).filter((name) => withPassword.includes(name));
+  if (names.length > 0) table.push(`  any client could have set the password of ${listOf(names)}`);
+  return ["these users keep their access; check them, because any client could have created them:", ...table];
+}
+
+function conflictError(conflicting: readonly Administrator[], isEnabled: boolean): UsageError {
+  const names = conflicting.map(({ name }) => name);
   // etcd does not delete root while authentication is enabled, and without its user, the operator is locked out.
   const disable = isEnabled && (names.includes(ROOT) || names.includes(OPERATOR)) ? ["auth disable"] : [];
   const commands = [...disable, ...names.map((name) => `user delete ${name}`)];
 
-  const reasons = joinAnd(conflicts.map(({ reason }) => reason));
+  const reasons = joinAnd(conflicting.flatMap(({ conflicts }) => conflicts));
   const risk = disable.length > 0 ? " (meanwhile, every client has full access)" : "";
   return new UsageError(`auth: true does not accept users that an application may have created: ${reasons}`, {
     remedy: [
@@ -129,25 +139,67 @@ function conflictError(
 }
 
 /**
- * Enables or disables etcd authentication to match `cluster.auth`, which must be a boolean. Before enabling it, grants
- * the role root to cdktf-etcd's own users, e.g. `operator`. Safe to repeat after an interruption.
+ * Enables or disables authentication to match `cluster.auth`, which must be a boolean. First gives our own users the
+ * role root. Safe to repeat after an interruption.
  *
- * @throws {UsageError} if an application seems to be using the name of one of cdktf-etcd's own users
+ * @returns whether it has turned authentication on or off
+ * @throws {UsageError} if an application seems to use the name of one of our users
  * @throws {ExternalError} if the members reject a request
  */
-export function applyAuth(client: ClusterClient, cluster: Cluster, context: Progress): Promise<void> {
+export function applyAuth(
+  client: ClusterClient,
+  cluster: Cluster,
+  { isNew, review }: AuthRequest,
+  progress: Progress,
+): Promise<boolean> {
   const verb = cluster.auth === true ? "enable" : "disable";
-  return untilAccepted({ purpose: `${verb} authentication` }, context.signal, async () => {
-    const { member, users, missing, switches } = await planAuth(client, cluster, context);
-    for (const name of missing) await grantRoot(member, name, !users.includes(name));
-    if (missing.length > 0) context.onLine(`granted the role root to ${joinAnd(missing)}`);
-    if (!switches) return;
+  return untilAccepted({ purpose: `${verb} authentication` }, progress.signal, async () => {
+    const plan = await planAuth(client, cluster, isNew, progress);
+    await review(plan);
 
-    await member.call(({ auth }, call) =>
-      verb === "enable" ? auth.authEnable(call) : auth.authDisable(call),
+    const { member, administrators, switches } = plan;
+    await applySteps(
+      member,
+      administrators.flatMap(({ steps }) => steps),
+      progress,
     );
-    context.onLine(`${verb}d authentication`);
-    // Until now, any client could replace these users.
-    if (verb === "enable") await planAuth(client, cluster, context);
+    if (administrators.length > 0) progress.onLine(`granted the role root to ${namesOf(administrators)}`);
+    if (!switches) return false;
+
+    await (verb === "enable" ? enableAuth(member, progress) : disableAuth(member));
+    progress.onLine(`${verb}d authentication`);
+    // Until now, any client could replace our users.
+    if (verb === "enable") await planAuth(client, cluster, false, progress);
+    return true;
   });
+}
+
+/**
+ * Enables authentication in a run that cannot ask, such as a deploy.
+ *
+ * @returns false if it was already on
+ * @throws {ExternalError} if enabling it in an existing cluster needs consent
+ */
+export async function enableUnasked(
+  client: ClusterClient,
+  cluster: Cluster,
+  isNew: boolean,
+  progress: Progress,
+): Promise<boolean> {
+  const { value: isEnabled } = await untilAccepted({ purpose: "read the users" }, progress.signal, () =>
+    client.hedged(isAuthEnabled, progress),
+  );
+  if (isEnabled) return false;
+
+  const review = ({ concerns }: AuthPlan): void => {
+    concerns.forEach((line) => progress.onLine(line));
+    if (isNew || concerns.length === 0) return;
+    throw new ExternalError(
+      `authentication is still off in ${labelOf(cluster)}: enabling it needs your consent`,
+      {
+        remedy: `to review and enable it, run ${quotedCommand("roll")}\nto leave the cluster open, set auth: false`,
+      },
+    );
+  };
+  return applyAuth(client, cluster, { isNew, review }, progress);
 }

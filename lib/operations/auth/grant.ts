@@ -1,27 +1,48 @@
-/** Permissions of etcd's own users on keys. Each user that `grant` creates has one role, of the same name. */
-import { existsSync } from "node:fs";
-import { applyStep } from "../../access/apply";
-import { planSteps, type GrantRequest, type GrantStep } from "../../access/compare";
-import { coverAllKeys, prefixOf, type Role } from "../../access/permissions";
+/** The command `grant`. Each user that it creates has one role, of the same name. */
+import { applySteps } from "../../access/apply";
+import { compareUser, type AccessStep } from "../../access/compare";
+import { MAX_REVIEWED_USERS, usersWithFullAccess } from "../../access/full-access";
+import { accessTo, type Permission } from "../../access/permissions";
+import { etcdctlCommand, planRevocation, sourcesOf } from "../../access/revocation";
 import {
-  MAX_REVIEWED_USERS,
+  hasRole,
+  holdersOf,
   readNames,
-  readRoles,
+  readUsers,
   readUserState,
-  rolesOf,
   ROOT,
   type AuthNames,
+  type User,
   type UserState,
 } from "../../access/users";
+import { readWatchMark } from "../../access/watch-mark";
 import type { ClusterClient, MemberClient } from "../../client";
-import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
+import { commandFor, quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
+import type { Progress } from "../../common/print";
+
+export interface GrantRequest {
+  /** Name of the etcd user. The role that holds its permissions has the same name. */
+  readonly name: string;
+  readonly kind: "grant" | "revoke";
+  readonly permissions: readonly Permission[];
+  /** Whether the user gets etcd's `root` role, instead of its own role with key permissions. @default false */
+  readonly isRoot?: boolean | undefined;
+  /**
+   * Password for a new etcd user. For an existing user, it is set only if the user already has a password and
+   * authentication is off.
+   * @default - the user logs in with a client certificate
+   */
+  readonly password?: string | undefined;
+}
 
 export interface GrantReport {
   readonly isAuthEnabled: boolean;
-  readonly steps: readonly GrantStep[];
-  readonly users: readonly { readonly user: string; readonly roles: readonly Role[] }[];
+  /** Whether the cluster has the mark for open watches. */
+  readonly hasOpenWatches: boolean;
+  readonly steps: readonly AccessStep[];
+  readonly users: readonly User[];
   /**
    * Names of all etcd users who can write all or nearly all keys, even in the report of one user. That report has
    * `undefined` if the cluster has more than {@link MAX_REVIEWED_USERS} users.
@@ -30,59 +51,99 @@ export interface GrantReport {
 }
 
 /**
- * Grants or revokes an etcd user's permissions, through a role named after the user. A grant creates the role and the
- * user if they are missing. Returns the steps and the resulting permissions.
+ * Grants permissions to an etcd user, and creates the user and its role if they are missing.
  *
- * @throws {UsageError} if a grant is refused for one of these reasons:
+ * @throws {UsageError} for one of these reasons:
  * - a new user could not log in, because it has no password and the cluster has no TLS
  * - other users have the same role, so they would get the permissions too
  * - the user already has a password, which an untrusted client may have set
  * - the request sets a password for a user that was created without one, which etcd does not support
- * @throws {ExternalError} if a revocation finds neither the user nor its role
  * @throws EndpointProblem
  */
-export async function changePermissions(
+export async function grantAccess(
   client: ClusterClient,
   request: GrantRequest,
-  signal: AbortSignal,
+  progress: Progress,
 ): Promise<GrantReport> {
-  const { name, kind, password } = request;
-  const { member, value: before } = await client.hedged((peer) => readUserState(peer, name), { signal });
+  const { name, password, isRoot = false } = request;
+  const { member, value: names } = await client.hedged(readNames, progress);
+  const state = await readUserState(member, names, name);
 
-  if (kind === "revoke" && !before.userExists && !before.roleExists) {
-    throw new ExternalError(`user ${name} not found`, {
-      remedy: `to list all users, run ${quotedCommand("grant")}`,
-    });
-  }
-  const isTls = member.endpoint.url.startsWith("https:");
-  if (kind === "grant" && !before.userExists && password === undefined && !isTls) {
+  if (!state.exists && password === undefined && !member.endpoint.url.startsWith("https:")) {
     throw new UsageError(`the cluster does not use TLS, so ${name} needs a password to log in`, {
       remedy: "use --password-file FILE, or - for standard input",
     });
   }
-  if (kind === "grant" && before.roleExists && request.isRoot !== true) await refuseSharedRole(member, name);
-  if (kind === "grant" && before.userExists) await checkPassword(member, before, request, signal);
+  if (state.ownRole !== undefined && !isRoot) await refuseSharedRole(member, name);
+  if (state.exists) await checkPassword(member, state, names.isAuthEnabled, request, progress);
 
-  const steps = planSteps(before, request);
-  for (const step of steps) {
-    signal.throwIfAborted();
-    if (step.isNeeded) await applyStep(member, name, step);
+  const permissions = request.permissions.map((permission) => {
+    const { canRead, canWrite } = accessTo(state.ownRole?.permissions ?? [], permission);
+    return {
+      ...permission,
+      canRead: canRead || permission.canRead,
+      canWrite: canWrite || permission.canWrite,
+    };
+  });
+  const steps = compareUser(state, { access: isRoot ? ROOT : permissions, password });
+  if (state.exists && !names.isAuthEnabled && password !== undefined) {
+    steps.unshift({ user: name, kind: "password", password, isNeeded: true });
   }
+
+  await applySteps(member, steps, progress);
   return { ...(await readReport(member, await readNames(member), name)), steps };
 }
 
 /**
- * Throws if a user's personal etcd role (named after the user) is also assigned to other users, because they would get
- * its new permissions too.
+ * Takes access from an etcd user.
+ *
+ * @param administrators the users whose role root the commands and the members need
+ * @throws {UsageError} if the user would keep some of this access
+ * @throws {ExternalError} if neither the user nor its role exists
+ * @throws EndpointProblem
  */
+export async function revokeAccess(
+  client: ClusterClient,
+  { name, permissions }: GrantRequest,
+  administrators: readonly string[],
+  progress: Progress,
+): Promise<GrantReport> {
+  const { member, value: names } = await client.hedged(readNames, progress);
+  const state = await readUserState(member, names, name);
+
+  if (!state.exists && state.ownRole === undefined) {
+    throw new ExternalError(`user ${name} not found`, {
+      remedy: `to list all users, run ${quotedCommand("grant")}`,
+    });
+  }
+  if (hasRole(state, ROOT) && administrators.includes(name)) {
+    throw new UsageError(
+      `nothing was revoked, because ${name} is an administrator, and needs the role root`,
+      {
+        remedy: "if its key has leaked, see docs/security.md",
+      },
+    );
+  }
+
+  const steps = planRevocation(state, permissions);
+  await applySteps(member, steps, progress);
+
+  const report = await readReport(member, await readNames(member), name);
+  if (report.users.some((user) => sourcesOf(user, permissions).length > 0)) {
+    throw new ExternalError(`${name} still has this access, because it was granted again meanwhile`, {
+      remedy: "run the same command again",
+    });
+  }
+  return { ...report, steps };
+}
+
+/** Throws if other users hold a user's own role, because they would get its new permissions too. */
 async function refuseSharedRole(member: MemberClient, role: string): Promise<void> {
   // Any client could have given itself the role while authentication was off.
-  const others = (await readNames(member)).users.filter((user) => user !== role);
-  const roles = await Promise.all(others.map((user) => rolesOf(member, user)));
-  const holders = others.filter((_, index) => roles[index]?.includes(role));
+  const holders = (await holdersOf(member, role)).filter((user) => user !== role);
   if (holders.length === 0) return;
 
-  const commands = holders.map((user) => `\n  ${userCommand("revoke-role", user, role)}`);
+  const commands = holders.map((user) => `\n  ${etcdctlCommand("user revoke-role", user, role)}`);
   throw new UsageError(
     `the role ${role} would also give this access to ${joinAnd(holders.map(quoteForShell))}`,
     {
@@ -99,33 +160,27 @@ async function refuseSharedRole(member: MemberClient, role: string): Promise<voi
  */
 async function checkPassword(
   member: MemberClient,
-  { isAuthEnabled, roles }: UserState,
+  state: UserState,
+  isAuthEnabled: boolean,
   { name, password, isRoot }: GrantRequest,
-  signal: AbortSignal,
+  progress: Progress,
 ): Promise<void> {
-  const { usersWithPassword } = await import("./authentication.js");
-  const hasPassword = (await usersWithPassword(member, [name], signal)).length > 0;
-  const remedy = `to replace the user, run \`${userCommand("delete", name)}\`, then this command again`;
+  const { findPasswords } = await import("./passwords.js");
+  const hasPassword = (await findPasswords(member, [name], progress)).length > 0;
+  const remedy = `to replace the user, run \`${etcdctlCommand("user delete", name)}\`, then this command again`;
   if (!hasPassword && password !== undefined) {
     throw new UsageError(`the user ${name} was created without a password, and etcd cannot add one`, {
       remedy,
     });
   }
 
-  const becomesRoot = isRoot === true && !roles.some((role) => role.name === ROOT);
+  const becomesRoot = isRoot === true && !hasRole(state, ROOT);
   if (hasPassword && (isAuthEnabled ? becomesRoot : password === undefined)) {
     throw new UsageError(`the user ${name} already has a password, which an application may have set`, {
       remedy: isAuthEnabled ? remedy : `to set the password, add --password-file FILE\n${remedy}`,
     });
   }
 }
-
-/**
- * Returns an `etcdctl user` command to suggest in messages. Names are shell-quoted and follow `--`, because etcd's user
- * and role names can contain any character, and can look like options.
- */
-export const userCommand = (verb: "delete" | "revoke-role", ...names: string[]): string =>
-  `${commandFor("etcdctl")} user ${verb} -- ${names.map(quoteForShell).join(" ")}`;
 
 /**
  * Returns the permissions of one user, or of all users.
@@ -155,61 +210,13 @@ export async function listPermissions(
  */
 async function readReport(member: MemberClient, names: AuthNames, name?: string): Promise<GrantReport> {
   const readsAll = name === undefined || names.users.length <= MAX_REVIEWED_USERS;
-  const users = await Promise.all(
-    names.users
-      .filter((user) => readsAll || user === name)
-      .map(async (user) => ({ user, roles: await readRoles(member, names, user) })),
-  );
-  const fullAccess = users.filter(({ roles }) => hasFullAccess(roles)).map(({ user }) => user);
+  const selected = names.users.filter((user) => readsAll || user === name);
+  const [users, mark] = await Promise.all([readUsers(member, selected), readWatchMark(member)]);
   return {
     isAuthEnabled: names.isAuthEnabled,
+    hasOpenWatches: mark?.isObsolete === false,
     steps: [],
-    users: users.filter(({ user }) => name === undefined || user === name),
-    fullAccess: readsAll ? fullAccess : undefined,
+    users: users.filter((user) => name === undefined || user.name === name),
+    fullAccess: readsAll ? usersWithFullAccess(users).map(({ user }) => user) : undefined,
   };
-}
-
-function hasFullAccess(roles: readonly Role[]): boolean {
-  const writable = roles.flatMap(({ permissions }) => permissions).filter(({ canWrite }) => canWrite);
-  return roles.some(({ name }) => name === ROOT) || coverAllKeys(writable);
-}
-
-/**
- * Returns the `cdktf-etcd grant` options that recreate the roles' permissions, e.g. `["--prefix /app/ --read"]`. If no
- * key prefix can be derived, the options contain the placeholder `PREFIX`.
- */
-export function grantOptionsFor(roles: readonly Role[]): string[] {
-  if (roles.some(({ name }) => name === ROOT)) return ["--root"];
-  const known = roles
-    .flatMap(({ permissions }) => permissions)
-    .map((permission) => {
-      const prefix = prefixOf(permission)?.toString() ?? "PREFIX";
-      const keys = prefix === "" ? "--all-keys" : `--prefix ${quoteForShell(prefix)}`;
-      const read = permission.canRead ? " --read" : "";
-      const write = permission.canWrite ? " --write" : "";
-      return `${keys}${read}${write}`;
-    });
-  return known.length > 0 ? known : ["--prefix PREFIX --read --write"];
-}
-
-/** Returns the path of a client's password file. It is beside the client's key, where Git ignores it. */
-export const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.key$/, ".password");
-
-/**
- * Returns shell commands that create an etcd user with a password, and grant it access.
- *
- * @param user.exists whether the user already exists; if so, the commands delete and recreate it
- * @param user.access options for `cdktf-etcd grant`, e.g. `--prefix /app/ --read`
- */
-export function passwordCommands(
-  { name, exists, access }: { name: string; exists: boolean; access: string },
-  keyFile: string,
-): string[] {
-  const file = passwordFileOf(keyFile);
-  const user = quoteForShell(name);
-
-  const commands = existsSync(file) ? [] : [`(umask 077; openssl rand -hex 24 > ${file})`];
-  // etcd cannot add a password to a user that was created without one.
-  if (exists) commands.push(`${commandFor("etcdctl", AS_OPERATOR)} user delete ${user}`);
-  return [...commands, `${commandFor("grant", AS_OPERATOR)} ${user} ${access} --password-file ${file}`];
 }

@@ -1,4 +1,5 @@
 /** What `restore` does about `auth: true`, and about applications that have no user in the backup. */
+import { etcdctlCommand } from "../../access/revocation";
 import { ROOT } from "../../access/users";
 import type { Authentication } from "../../backups/auth-buckets";
 import { isRootIn } from "../../backups/authentication";
@@ -12,8 +13,9 @@ import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import type { LeafPlan } from "../../pki/plan";
 import { ignoreOwnError } from "../../project/definition-file";
-import { applyAuth, lockedOut, lockoutWarning } from "./authentication";
-import { grantOptionsFor, listPermissions, passwordCommands, userCommand, type GrantReport } from "./grant";
+import { applyAuth, lockedOut, lockoutWarning, type AuthRequest } from "./authentication";
+import { listPermissions, type GrantReport } from "./grant";
+import { grantOptionsFor, passwordCommands } from "./grant-commands";
 
 /**
  * Warning that clients that log in with a password must restart after a restore. Their requests hang otherwise, because
@@ -25,6 +27,9 @@ import { grantOptionsFor, listPermissions, passwordCommands, userCommand, type G
 const RESTART_WARNING =
   "warning: after the restore, restart clients that log in with a password, or use locks or elections; " +
   "for Patroni, see docs/patroni.md";
+
+/** The plan of a restore has shown its users, and who is locked out. */
+const ALREADY_CONFIRMED: AuthRequest = { isNew: false, review: () => undefined };
 
 export function restoredUsers(cluster: Cluster, context: BackupContext): RestoredUsers {
   const { withClient, onLine, signal } = context;
@@ -67,7 +72,7 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
         onLine(
           `warning: restored the user ${quoteForShell(name)} with the role root; if it belongs to a removed member, run:`,
         );
-        onLine(`  ${userCommand("delete", name)}`);
+        onLine(`  ${etcdctlCommand("user delete", name)}`);
       }
 
       if (commands.length > 0) onLine("if these applications should have access, run:");
@@ -96,7 +101,7 @@ function refuseConflicts({ users }: Authentication, cluster: Cluster): void {
  */
 function grantCommands(leaf: LeafPlan, exists: boolean, present: GrantReport | undefined): string[] {
   const { owner: name, hasCommonName, keyFile } = leaf;
-  const roles = present?.users.find(({ user }) => user === name)?.roles ?? [];
+  const roles = present?.users.find((user) => user.name === name)?.roles ?? [];
   return grantOptionsFor(roles).flatMap((access, index) => {
     if (index === 0 && !hasCommonName) return passwordCommands({ name, exists, access }, keyFile);
     return `${commandFor("grant", AS_OPERATOR)} ${name} ${access}`;
@@ -120,7 +125,7 @@ async function addMemberUsers(cluster: Cluster, context: BackupContext): Promise
  */
 async function applyToRestored(cluster: Cluster, context: BackupContext): Promise<void> {
   try {
-    await context.withClient((client) => applyAuth(client, cluster, context));
+    await context.withClient((client) => applyAuth(client, cluster, ALREADY_CONFIRMED, context));
   } catch (cause) {
     if (!(cause instanceof CdktfEtcdError)) throw cause;
     // The advice of the cause may be to repeat the command.

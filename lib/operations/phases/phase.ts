@@ -14,8 +14,14 @@ import type { OnChange } from "../track-changes";
 /**
  * One phase of `up` or `roll`, such as taking a backup. It receives the cluster's observed state, and returns a
  * description of its changes with a `run` function. Nothing changes until `run` is called.
+ *
+ * @param earlier what the phases before it have planned
  */
-export type Phase = (survey: CheckedSurvey, context: ChangeContext) => PhaseWork | Promise<PhaseWork>;
+export type Phase = (
+  survey: CheckedSurvey,
+  context: ChangeContext,
+  earlier: readonly PhaseWork[],
+) => PhaseWork | Promise<PhaseWork>;
 
 export interface PhaseWork extends Work<RunState> {
   /**
@@ -24,6 +30,8 @@ export interface PhaseWork extends Work<RunState> {
    * @default - true if it lists changes in `summary` or `resources`, unless the cluster is local
    */
   readonly needsConsent?: boolean;
+  /** Whether the plan says that authentication is enabled. @default false */
+  readonly enablesAuth?: boolean;
 }
 
 /**
@@ -46,6 +54,8 @@ export interface ChangeOptions
   extends DefinitionOptions, TimeLimit, Omit<SurveyRequest, "plannedCertificates"> {
   /** Whether members may be restarted even if the cluster loses its quorum meanwhile. */
   readonly allowDowntime: boolean;
+  /** Whether members may be restarted to end open watches. @default false */
+  readonly endsWatches?: boolean;
 }
 
 /** Mutable state that the phases of one `up` or `roll` share while they run. */
@@ -58,6 +68,8 @@ export interface RunState {
   clusterState: ClusterState;
   /** Set if the pre-upgrade backup was postponed until the cluster has a quorum again. */
   isBackupDue?: true;
+  /** Whether this run has turned authentication on or off. */
+  hasSwitchedAuth?: boolean;
   readonly outcome: Outcome;
 }
 
@@ -73,6 +85,6 @@ export interface Outcome {
   hasChangedMembers?: boolean | undefined;
   /** Size of the largest etcd database, so that timeouts can grow with it. Unset if the command changed no member. */
   databaseBytes?: number | undefined;
-  /** Whether etcd authentication must still be set to match the definition, e.g. because no quorum was reachable. */
-  isAuthPending?: boolean | undefined;
+  /** Set if `auth` could not be applied yet, because the members had no quorum, were not reachable, or still boot. */
+  pendingAuth?: { readonly isNew: boolean } | undefined;
 }

@@ -56,10 +56,12 @@ export function prepareChange(
   if (kind === "roll") refuseInfrastructure(plan);
 
   const notes = plan.resources.length > 0 || (steps.length === 0 && kind !== "roll") ? [plan.summary] : [];
+  let isApplied = false;
   const apply = async (): Promise<void> => {
     // Even an empty plan saves the refreshed state, on which the plans that replace instances are based. The saved
     // state is outdated after an upgrade of the provider, or after changes outside of Terraform.
-    if (!plan.hasChanges && replacedBy(change).length === 0) return;
+    if (isApplied || (!plan.hasChanges && replacedBy(change).length === 0)) return;
+    isApplied = true;
     await machines.checkLock();
     await terraform.apply();
     await access.reconnect();
@@ -74,6 +76,13 @@ export function prepareChange(
   return {
     infrastructure: { summary: [], notes, resources: plan.resources, run: apply },
     cleanUp: kind === "deploy" && pending.length > 0 ? { ...NO_WORK, run: reportPending } : NO_WORK,
+    laterRestarts: {
+      refusal: (names) => protectionError(change, names),
+      prepare: (names) => {
+        machines.request(names);
+        return apply();
+      },
+    },
     describe: (step) => machines.describe(step),
     outputs: () => access.outputs,
   };
@@ -135,6 +144,15 @@ function refuseInfrastructure({ resources }: Plan): void {
 const replacedBy = ({ kind, machines }: AwsChange): string[] =>
   kind === "up" || kind === "roll" ? machines.outdated.map(({ name }) => name) : [];
 
+function protectionError({ planned }: AwsChange, names: readonly string[]): UsageError | undefined {
+  if (!planned.staying.some(({ member, isProtected }) => isProtected && names.includes(member))) {
+    return undefined;
+  }
+  return new UsageError(`termination protection prevents replacing the instance of ${joinAnd(names)}`, {
+    remedy: "set aws.terminationProtection: false for this change, and turn it on again afterwards",
+  });
+}
+
 /**
  * Throws if a planned change on AWS would do one of the following:
  * - remove a member while the cluster is unreachable
@@ -142,7 +160,7 @@ const replacedBy = ({ kind, machines }: AwsChange): string[] =>
  * - replace an EC2 instance in a cluster of one or two members, unless `allowDowntime` is set
  */
 export function checkFeasible(change: AwsChange, allowDowntime: boolean): void {
-  const { wanted, staying, leaving } = change.planned;
+  const { wanted, leaving } = change.planned;
   if (!change.access.isReachable && leaving.some(({ guard }) => guard !== undefined)) {
     throw new ExternalError(
       `cannot remove ${joinAnd(leaving.map(({ name }) => name))}: the members are not reachable`,
@@ -151,11 +169,8 @@ export function checkFeasible(change: AwsChange, allowDowntime: boolean): void {
   }
 
   const names = replacedBy(change);
-  if (staying.some(({ member, isProtected }) => isProtected && names.includes(member))) {
-    throw new UsageError(`termination protection prevents replacing the instance of ${joinAnd(names)}`, {
-      remedy: "set aws.terminationProtection: false for this change, and turn it on again afterwards",
-    });
-  }
+  const refusal = protectionError(change, names);
+  if (refusal !== undefined) throw refusal;
 
   // The shared guard misses that the others leave first, and that a member that does not respond may be running.
   if (names.length > 0 && failureTolerance(wanted.length) === 0 && !allowDowntime) {

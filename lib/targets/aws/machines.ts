@@ -45,6 +45,8 @@ export class AwsMachines implements Machines {
   private corrupt: readonly string[] = [];
   /** Names of the members whose instances this run has replaced. */
   private readonly replaced = new Set<string>();
+  /** Names of the members whose instances have yet to be replaced, even if they are up to date. */
+  private readonly requested: Set<string>;
   /** The members as listed in the Terraform outputs before this command changed anything. */
   private readonly deployed: ClusterOutputs["members"];
   private listed: readonly ListedMember[];
@@ -59,6 +61,7 @@ export class AwsMachines implements Machines {
     private readonly io: Progress,
   ) {
     this.etcd = etcdApi(() => options.access.connection, io);
+    this.requested = new Set(options.requested);
     this.deployed = options.access.outputs.members;
     this.listed = this.deployed.map(({ name, peerUrl, endpoint }) => ({
       ...placeholderMember(name, peerUrl),
@@ -127,8 +130,13 @@ export class AwsMachines implements Machines {
       listed: this.listed,
       hasQuorum: true,
       learners,
-      restart: new Set(this.options.requested.filter((name) => !this.replaced.has(name))),
+      restart: new Set(this.requested),
     };
+  }
+
+  /** Asks for new instances for these members, even if this run has already replaced them. */
+  request(names: readonly string[]): void {
+    for (const name of names) this.requested.add(name);
   }
 
   /** Remembers which members have corrupt data, so that this command later replaces their EC2 instances. */
@@ -144,14 +152,13 @@ export class AwsMachines implements Machines {
    * corrupt data, a stopped instance, or a request from the user.
    */
   get outdated(): readonly PlannedMember[] {
-    return this.planned.wanted.filter(
-      ({ name, settings, actualSettings }) =>
-        !this.replaced.has(name) &&
-        (!isDeepStrictEqual(settings, actualSettings) ||
-          this.options.requested.includes(name) ||
-          this.corrupt.includes(name) ||
-          this.isStopped(name)),
-    );
+    return this.planned.wanted.filter(({ name, settings, actualSettings }) => {
+      if (this.requested.has(name)) return true;
+      if (this.replaced.has(name)) return false;
+      return (
+        !isDeepStrictEqual(settings, actualSettings) || this.corrupt.includes(name) || this.isStopped(name)
+      );
+    });
   }
 
   describe(step: Step): string {
@@ -235,6 +242,7 @@ export class AwsMachines implements Machines {
     if (!(await isSafe())) return false;
     await terraform.apply();
     this.replaced.add(name);
+    this.requested.delete(name);
     await access.reconnect();
     return true;
   }
@@ -339,6 +347,7 @@ export class AwsMachines implements Machines {
   }
 
   private isStopped(name: string): boolean {
+    if (this.replaced.has(name)) return false;
     return this.planned.staying.some(({ member, isStopped }) => member === name && isStopped);
   }
 

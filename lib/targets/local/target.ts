@@ -1,10 +1,14 @@
 import type { App, TerraformStack } from "cdktf";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { isAuthEnabled } from "../../access/users";
+import { readWatchMark } from "../../access/watch-mark";
 import type { BackupStore } from "../../backups/backup";
 import { refuseEmptyCluster } from "../../backups/empty-cluster";
 import type { EtcdTools } from "../../binaries/tools";
+import { votersOf } from "../../changes/cluster-state";
 import { planSteps } from "../../changes/compare";
+import { settle } from "../../client";
 import { stateFileName, type LocalCluster } from "../../cluster/cluster";
 import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
 import { CdktfEtcdError } from "../../common/errors";
@@ -93,23 +97,32 @@ export class LocalTarget implements DeploymentTarget {
   }
 
   /**
-   * Returns the `triggers_replace` value that decides whether Terraform runs `cdktf-etcd up` again. If no member needs
-   * a change, the previous value is returned, so that Terraform's plan is empty.
+   * Returns the `triggers_replace` value that decides whether Terraform runs `cdktf-etcd up` again. If it would have
+   * nothing to do, the previous value is returned, so that Terraform's plan is empty.
    */
   private async trigger(): Promise<string> {
     const { cluster, stateDir } = this;
     const last = readLocalRecord(stateDir)?.trigger;
-    if (last !== undefined && !(await this.hasSteps())) return last;
+    if (last !== undefined && !(await this.hasWork())) return last;
     return existsSync(stateFileName(cluster)) ? new Date().toISOString() : "first deploy";
   }
 
-  private async hasSteps(): Promise<boolean> {
+  private async hasWork(): Promise<boolean> {
     const { cluster, stateDir } = this;
     const { signal } = new AbortController();
     try {
       const etcd = await findEtcd(cluster, { current: currentEtcd(cluster, stateDir), offline: true });
       const machines = new LocalMachines(cluster, { etcd }, { signal, onLine: () => undefined });
-      return planSteps(await machines.look()).length > 0;
+      const state = await machines.look();
+      if (planSteps(state).length > 0) return true;
+      if (!state.hasQuorum) return false;
+
+      return await machines.etcd.withClient(votersOf(state.listed), async (client) => {
+        const { member, value: isEnabled } = await client.hedged(isAuthEnabled);
+        if (!isEnabled) return cluster.auth === true;
+        const mark = await settle(readWatchMark(member));
+        return mark.ok && mark.value !== undefined;
+      });
     } catch (error) {
       // `up` reports it.
       if (error instanceof CdktfEtcdError) return true;

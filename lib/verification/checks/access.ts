@@ -88,7 +88,7 @@ function checkPlainTextClients({ endpoint }: CheckedMember): Finding {
  */
 const enableTlsRemedy = (flags: string): string =>
   hasDefinition()
-    ? `Enable TLS. On AWS, this takes a new cluster. Elsewhere, ${changeByRestoreAdvice("remove tls: false, set auth: true")}.`
+    ? `Enable TLS. On AWS, this takes a new cluster. Elsewhere, ${changeByRestoreAdvice("remove tls: false")}.`
     : `Enable TLS: set ${flags}.`;
 
 /**

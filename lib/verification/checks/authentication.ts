@@ -94,33 +94,27 @@ export const authSetting: Check = {
   skip: ({ expectation }) => (expectation?.auth === undefined ? "no setting to compare with" : undefined),
   run: (context) =>
     checkEach(context, async (member) => {
-      const { auth, isRollPending = false, toleratesOpenAccess = false } = context.expectation ?? {};
-      const isExpected = auth !== false;
+      const { auth, isRollPending = false } = context.expectation ?? {};
       let enabled = await settle(readAuthEnabled(context, member));
       // The member may not have applied the change yet.
-      if (enabled.ok && enabled.value !== isExpected) {
+      if (enabled.ok && enabled.value !== auth) {
         enabled = await settle(readAuthEnabled(context, member, { isLinearizable: true }));
       }
       if (!enabled.ok) return unanswered(enabled.problem);
 
       const state = enabled.value ? "enabled" : "not enabled";
-      if (enabled.value === isExpected) return passed(state);
-      if (auth === "default") return openByOmission(toleratesOpenAccess);
+      if (enabled.value === auth) return passed(state);
 
-      const report = auth === true && !isRollPending ? permanentFailure : warned;
       const command = quotedCommand(isRollPending ? "roll" : "up");
-      return report(`the definition has auth: ${auth}, but authentication is ${state}`, `Run ${command}.`);
+      if (auth === false) {
+        return warned("the definition has auth: false, but authentication is enabled", `Run ${command}.`);
+      }
+      return permanentFailure(
+        "authentication is not enabled, so every client can read and write all keys",
+        `Give each application its keys with ${quotedCommand("grant")}, and run ${command}. To leave the cluster open, set auth: false.`,
+      );
     }),
 };
-
-/** Returns the finding for a cluster without authentication whose definition does not set `auth`. */
-function openByOmission(isTolerated: boolean): Finding {
-  const report = isTolerated ? warned : permanentFailure;
-  return report(
-    "authentication is not enabled, so every client can read and write all keys",
-    `Give each application its keys with ${quotedCommand("grant")}, set auth: true, and run ${quotedCommand("up")}. To leave the cluster open, set auth: false.`,
-  );
-}
 
 async function probeMember(context: CheckContext, member: CheckedMember): Promise<AuthenticationState> {
   const { client } = member;
@@ -229,7 +223,7 @@ function grantRemedy(context: CheckContext): string {
   const { expectation } = context;
   const args = `${quoteForShell(userLabel(context))} --prefix ${verificationPrefix} --read --write`;
   // `grant` needs an administrator. If `up` has created root, it has no password, so the operator certificate is used.
-  return expectation?.auth === true || expectation?.auth === "default"
+  return expectation?.auth === true
     ? `Run ${quotedCommand(`grant ${args}`, AS_OPERATOR)}.`
     : `With root's password in ETCDCTL_PASSWORD, run \`${commandFor("grant", { user: "root" })} ${args}\`.`;
 }

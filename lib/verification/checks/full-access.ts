@@ -1,11 +1,5 @@
-import {
-  hasPassword,
-  isAuthEnabled,
-  MAX_REVIEWED_USERS,
-  ROOT,
-  usersWithFullAccess,
-  type FullAccess,
-} from "../../access/users";
+import { MAX_REVIEWED_USERS, usersWithFullAccess, type FullAccess } from "../../access/full-access";
+import { isAuthEnabled, listUsers, readUsers, ROOT, usersWithPassword } from "../../access/users";
 import { commonNameOf, isAboutUser, settle, type MemberClient } from "../../client";
 import { quotedCommand } from "../../common/advice";
 import { joinAnd, quoteForShell } from "../../common/messages";
@@ -41,19 +35,19 @@ export const fullAccess: Check = {
       return [unfinished("only learners respond", "Add the endpoint of a voting member.")];
     }
 
-    const names = await settle(member.call((etcd, options) => etcd.auth.userList(options)));
-    if (names.ok && names.value.users.length > MAX_REVIEWED_USERS) {
+    const names = await settle(listUsers(member));
+    if (names.ok && names.value.length > MAX_REVIEWED_USERS) {
       const remedy = `Review them with ${quotedCommand("grant")}, and use ${SKIP}.`;
       return [unfinished(`more than ${MAX_REVIEWED_USERS} users`, remedy)];
     }
 
-    const found = names.ok ? await settle(usersWithFullAccess(member, names.value.users.toSorted())) : names;
+    const found = names.ok ? await settle(readUsers(member, names.value)) : names;
     if (!found.ok && isAboutUser(found.problem.kind)) {
       return [unfinished("requires a user with the role root", `Use such a user, or ${SKIP}.`)];
     }
     if (!found.ok) return [unfinished(found.problem.message)];
 
-    return reviewUsers(found.value, member, context);
+    return reviewUsers(usersWithFullAccess(found.value), member, context);
   }),
 };
 
@@ -116,11 +110,11 @@ async function invalidRootUsers(
   found: readonly FullAccess[],
 ): Promise<string[]> {
   if (names.length === 0 || !(await isAuthEnabled(member))) return [];
-  const invalid = names.map(async (name) => {
-    const isRoot = found.some(({ user, roles }) => user === name && roles.includes(ROOT));
-    return isRoot && !(await hasPassword(member, name)) ? [] : [name];
-  });
-  return (await Promise.all(invalid)).flat();
+  const roots = names.filter((name) =>
+    found.some(({ user, roles }) => user === name && roles.includes(ROOT)),
+  );
+  const withPassword = await usersWithPassword(member, roots);
+  return names.filter((name) => !roots.includes(name) || withPassword.includes(name));
 }
 
 const missingUsers = (names: readonly string[]): Finding =>

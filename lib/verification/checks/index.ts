@@ -11,6 +11,7 @@ import { oneLeader, raftTerm } from "./leader";
 import { dataDisk, rebootReadiness } from "./machines";
 import { learners, memberAnswers, noAlarms, sameCluster } from "./member-answers";
 import { membership } from "./membership";
+import { openWatches } from "./open-watches";
 import { osImage } from "./os-image";
 import { raftLag } from "./raft-lag";
 import { knownReleases, release } from "./releases";
@@ -23,6 +24,7 @@ export const allChecks: readonly Check[] = [
   authentication,
   authSetting,
   fullAccess,
+  openWatches,
   gatewayAccess,
   serverCertificate,
   clientAccess,

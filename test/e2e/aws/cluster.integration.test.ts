@@ -214,7 +214,7 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     const { code, output } = await life.runPrinted(command);
     expect(code, output).toBe(0);
     expect(lastScreen(output)).toMatch(
-      /cluster demo on AWS is not verified.*auth: true.*`cdktf-etcd roll --cluster cluster.yaml`/,
+      /cluster demo on AWS is not verified.*still off, enable.*`cdktf-etcd roll --cluster cluster.yaml`/,
     );
     // An instance with its attachment and its record are replaced. Its volume is only added, the check only destroyed.
     expect(output).toMatch(/Resources: 4 added, \d+ changed, 4 destroyed/);

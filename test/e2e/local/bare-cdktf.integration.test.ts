@@ -101,19 +101,21 @@ describe("cdktf", { timeout: SLOW_MS }, () => {
     expect(again.output).toContain("No changes.");
   });
 
-  test("deploy: only warns about auth: true in a cluster in use, and names roll, which applies it", async () => {
+  test("deploy: fails if enabling authentication would lock an application out, and names roll, which asks", async () => {
     await project.define({ auth: false });
     await project.succeeds("up", "--yes");
-    await project.succeeds("etcdctl", "put", "/app/colour", "green");
+    await project.succeeds("pki", "issue", "--client", "app");
     await project.define({ auth: true });
     const { code, output } = await project.cdktf(["deploy", "--auto-approve"]);
-    expect(code, output).toBe(0);
-    expect(output).toContain("Run `cdktf-etcd roll --cluster cluster.yaml`");
+    expect(code, output).toBe(1);
+    expect(output).toMatch(/will be locked out: app[^]*run `cdktf-etcd roll --cluster cluster.yaml`/);
+    await project.succeeds("etcdctl", "--client", "app", "put", "/app/colour", "green");
     const before = project.pids();
     const roll = await project.run(["roll", "--cluster", "cluster.yaml", "--yes"]);
     expect(roll.code, roll.output).toBe(0);
     expect(roll.stdout).toContain("enabled authentication");
     expect(project.pids()).toEqual(before);
+    expect((await project.cdktf(["deploy", "--auto-approve"])).code).toBe(0);
   });
 
   test("output etcd_verify: checks this cluster, whatever the variables select", async () => {

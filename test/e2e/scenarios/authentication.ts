@@ -1,6 +1,9 @@
 /** The rows of the table for the key `auth`. */
 import { expect } from "vitest";
+import { EXIT } from "../../../lib/cli/exit-codes";
 import { TRAITS } from "../../../lib/cluster/traits";
+import { IS_NEW_VARIABLE } from "../../../lib/terraform/deploy-variables";
+import { CLI } from "../../support/cli";
 import type { Testbed } from "../../support/testbed";
 import { WAIT } from "../../support/timeouts";
 import type { Scenario } from "./scenario";
@@ -10,9 +13,6 @@ const run = async (bed: Testbed, line: string): Promise<string> =>
 const isEnabled = async (bed: Testbed): Promise<boolean> =>
   (await bed.etcdctl("auth status")).includes("Status: true");
 const withoutYes = (bed: Testbed): string[] => bed.up.filter((word) => word !== "--yes");
-
-/** The failure of the check for an open cluster whose definition does not set `auth`. */
-const IS_OPEN = /✗ authentication setting[^]*grant[^]*auth:\s+true[^]*auth:\s+false/;
 
 /** A definition without `auth`, and a first deploy. */
 const BY_DEFAULT: readonly Scenario[] = [
@@ -36,17 +36,10 @@ const BY_DEFAULT: readonly Scenario[] = [
       }
     },
   },
-  ...(
-    [
-      [undefined, /: started/, "integration"],
-      [true, /granted the role root/, "integration"],
-      [undefined, /granted the role root/, "drills"],
-      [true, /: started/, "drills"],
-    ] as const
-  ).map(([auth, moment, tier]): Scenario => ({
-    title: `auth ${auth ?? "not set"}: up finishes a first run that was killed at ${moment}, without a question`,
-    on: { local: tier },
-    from: { members: ["a"], auth },
+  ...([/: started/, /granted the role root/] as const).map((moment): Scenario => ({
+    title: `auth: up finishes a first run that was killed at ${moment}, without a question`,
+    on: { local: "integration" },
+    from: { members: ["a"] },
     isNew: true,
     async run(bed) {
       await bed.interrupt(withoutYes(bed), "SIGKILL", moment);
@@ -55,15 +48,34 @@ const BY_DEFAULT: readonly Scenario[] = [
       expect(await isEnabled(bed)).toBe(false);
 
       // Without a quorum, the plan cannot read the users.
-      if (tier === "drills") await run(bed, "down");
+      if (moment.source.includes("granted")) await run(bed, "down");
       await bed.succeeds(withoutYes(bed));
       expect(await isEnabled(bed)).toBe(true);
     },
   })),
   {
+    title: "auth: a new cluster ends closed, even if its first run was killed, and a client has taken root",
+    on: { local: "integration" },
+    from: { members: ["a"] },
+    isNew: true,
+    async run(bed) {
+      await run(bed, "pki init");
+      await run(bed, "pki issue --client batch");
+      await bed.interrupt(withoutYes(bed), "SIGKILL", /: started/);
+      for (const line of ["put /batch/a 1", "user add root:secret", "user add intruder:secret"])
+        await bed.etcdctl(line);
+
+      const { output } = await bed.succeeds(withoutYes(bed));
+      expect(output).toMatch(/keep their access[^]*intruder +none[^]*enabled authentication/);
+      expect(await bed.fails("etcdctl --user root:secret get /batch/a".split(" "))).toContain(
+        "no password user",
+      );
+    },
+  },
+  {
     title: "auth: the check of a first deploy enables it, even if it fails because a member is late",
     on: { local: "integration" },
-    from: { members: ["a", "b", "c"], auth: true },
+    from: { members: ["a", "b", "c"] },
     isNew: true,
     async run(bed) {
       await run(bed, "pki init");
@@ -73,72 +85,53 @@ const BY_DEFAULT: readonly Scenario[] = [
       await bed.driver.damage("c", "true");
       await expect.poll(async () => (await bed.run(["status"])).output, WAIT).toMatch(/ leader /);
 
-      // Its checks write keys, after which the certificate would count as a sign of use.
-      await bed.fails("verify --post-deploy --wait 1s".split(" "));
+      const check = [process.execPath, ...CLI, ..."verify --post-deploy --wait 1s".split(" ")];
+      const { code } = await bed.driver.start(["env", `${IS_NEW_VARIABLE}=true`, ...check]).result;
+      expect(code).toBe(EXIT.unhealthy);
       expect(await isEnabled(bed)).toBe(true);
       await bed.succeeds(withoutYes(bed));
     },
   },
   {
-    title: "auth not set: a key, a user, a password or a certificate each keeps up from enabling it",
-    on: { local: "drills" },
-    from: { members: ["a"], auth: false },
-    isNew: true,
-    async run(bed) {
-      await bed.succeeds(bed.up);
-      await bed.edit({ auth: undefined });
-      const signsOfUse = [
-        ["etcdctl put /cdktf-etcd/verify0 1", "etcdctl del /cdktf-etcd/verify0"],
-        ["etcdctl user add shop --no-password", "etcdctl user delete shop"],
-        ["etcdctl user add root:secret", "etcdctl user delete root"],
-        ["touch pki/e2e.local/clients/shop.key", "rm pki/e2e.local/clients/shop.key"],
-      ] as const;
-      for (const [use, undo] of signsOfUse) {
-        await bed.shell(use);
-        expect(await bed.fails(bed.up), use).toMatch(IS_OPEN);
-        await bed.shell(undo);
-      }
-
-      // A killed `verify` leaves such a key.
-      await bed.etcdctl("put /cdktf-etcd/verify/left 1");
-      expect((await bed.plan()).work).toEqual(["enable authentication"]);
-      await bed.succeeds(withoutYes(bed));
-      expect(await isEnabled(bed)).toBe(true);
-    },
-  },
-  {
-    title: "auth not set: commands do their work in an open cluster, lock nobody out, and fail at the check",
+    title:
+      "auth not set: up asks in an open cluster only for a user, or an application that would be locked out",
     on: { local: "integration", ssh: ["one member", 7] },
     from: { members: ["a"], auth: false },
     async run(bed) {
-      const write = "etcdctl --client web put /web/a 1";
-      await bed.stopWriting();
-      await run(bed, "pki issue --client web");
+      // An earlier row may have left applications.
+      await bed.shell(`for file in $(ls pki/*/clients/* | grep -v /operator); do rm $file; done
+        for user in $(etcdctl user list); do etcdctl user delete $user; done`);
       await bed.edit({ auth: undefined });
+      expect(await bed.fails(["verify"])).toMatch(/✗ authentication setting[^]*grant[^]*auth:\s+false/);
 
-      await bed.driver.damage("a", "true");
-      expect(await bed.fails(bed.up)).toMatch(IS_OPEN);
-      await run(bed, write);
-      await run(bed, "backup take --call-timeout 60s");
-      // An earlier row may have restored, and then `restore` does not choose a backup itself.
-      const backup = (await bed.backups()).at(-1)!;
-      expect(await bed.fails(["restore", "--from", backup, "--yes"])).toMatch(
-        /restored cluster[^]*auth: true/,
-      );
-      await run(bed, write);
+      await bed.etcdctl("user add shop --no-password");
+      expect(await bed.refuses(withoutYes(bed))).toMatch(/shop +none[^]*cannot ask/);
+      await bed.etcdctl("user delete shop");
 
-      expect(await run(bed, "pki rotate-ca --yes --allow-downtime")).toContain("step 1 of 3 is done");
-      expect(await run(bed, "pki rotate-ca --yes --allow-downtime")).toContain("step 2 of 3 is done");
-      await run(bed, write);
+      await run(bed, "pki issue --client web");
+      expect(await bed.refuses(withoutYes(bed))).toMatch(/will be locked out: web;[^]*cannot ask/);
+      await run(bed, "etcdctl --client web put /web/a 1");
 
-      // The advice has two ways out.
-      expect(await bed.fails(["verify"])).toMatch(IS_OPEN);
+      // The advice of `verify` has two ways out.
       await bed.edit({ auth: false });
       await run(bed, "verify --checks auth-setting --strict");
-      await run(bed, "grant web --prefix /web/ --read --write");
-      await bed.edit({ auth: true });
-      await bed.succeeds(bed.up);
-      await run(bed, write);
+      await bed.undo();
+      await bed.shell("rm pki/*/clients/web.*");
+      await bed.succeeds(withoutYes(bed));
+      expect(await isEnabled(bed)).toBe(true);
+      await bed.expectAsDefined();
+    },
+  },
+  {
+    title: "auth not set: restore creates a closed cluster from a snapshot without authentication",
+    on: { local: "drills" },
+    from: { members: ["a"], auth: false },
+    async run(bed) {
+      await bed.stopWriting();
+      await bed.etcdctl("snapshot save open.db");
+      await run(bed, "down --yes --delete-data");
+      await bed.edit({ auth: undefined });
+      await run(bed, "restore --from open.db --yes");
       expect(await isEnabled(bed)).toBe(true);
     },
   },
@@ -190,7 +183,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
       await run(bed, "backup take --call-timeout 60s");
       const backup = (await bed.backups()).at(-1);
       await bed.edit({ auth: true });
-      expect(await bed.fails(["verify"])).toContain("the definition has auth: true");
+      expect(await bed.fails(["verify"])).toContain("✗ authentication setting");
       expect(await bed.refuses(withoutYes(bed))).toMatch(/will be locked out: shop;[^]*cannot ask/);
 
       const name = TRAITS[bed.driver.target].hasMemberUsers ? bed.driver.nameOf("a") : "operator";

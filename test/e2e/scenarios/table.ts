@@ -10,6 +10,7 @@ import type { Testbed } from "../../support/testbed";
 import { AUTHENTICATION } from "./authentication";
 import { RESTORES } from "./restore";
 import type { Scenario } from "./scenario";
+import { WATCHES } from "./watches";
 
 const ONE = { members: ["a"] } as const;
 const THREE = { members: ["a", "b", "c"] } as const;
@@ -355,4 +356,5 @@ export const SCENARIOS: readonly Scenario[] = [
   ...RESTORES,
   ...REPAIRS,
   ...AUTHENTICATION,
+  ...WATCHES,
 ];

@@ -220,9 +220,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
 
     test("verify: advises the backup before the edit that turns TLS on", async () => {
       const output = (await lab.succeeds("verify")).replace(/\s+/g, " ");
-      expect(output).toMatch(
-        /stop the clients.*backup take.*remove tls: false, set auth: true.*restore --from NAME/,
-      );
+      expect(output).toMatch(/stop the clients.*backup take.*remove tls: false.*restore --from NAME/);
     });
 
     test.each([

@@ -285,6 +285,9 @@ export class ModelEtcdApi implements EtcdApi {
     });
   }
 
+  readonly readWatchMark = () => Promise.resolve(undefined);
+  readonly deleteWatchMark = notModelled;
+  readonly membersWithWatches = notModelled;
   readonly updateUsers = notModelled;
   readonly withClient = notModelled;
 

@@ -63,7 +63,7 @@ export class Restores {
   /** Whether the store has no room for an undo. */
   isStoreFull = false;
   /** The key `auth` of the definition. */
-  auth: RestoreContext["cluster"]["auth"] = "default";
+  auth: RestoreContext["cluster"]["auth"];
   /** Is called when a restore makes its plan. */
   onReview: ((hasQuorum: boolean) => void) | undefined;
   /** Is called when a restore creates the data of a cluster. */

@@ -1,0 +1,64 @@
+import { deleteWatchMark, readWatchMark } from "../../access/watch-mark";
+import { membersWithWatches } from "../../changes/open-watches";
+import { ClusterClient, settle, type ClusterClientOptions } from "../../client";
+import type { Progress } from "../../common/print";
+import { clientOptions } from "../../connection/connect";
+import { deployedOutputs } from "../../connection/deployed";
+import { definitionOf } from "../../project/definition-file";
+import { runChecks, withConnection, type VerifyClusterOptions, type VerifyProgress } from "../verify";
+import { enableUnasked } from "./authentication";
+
+export interface AfterDeploy {
+  /** Whether the definition wants authentication, but no leader has responded. */
+  readonly isAuthPending: boolean;
+  /** How long the check that follows may wait: not at all if the members have missed that time already. */
+  readonly waitMs: VerifyClusterOptions["waitMs"];
+}
+
+/**
+ * The step before the check of a deploy: waits for members that may still be booting, and enables authentication if the
+ * definition wants it.
+ *
+ * @param isNew whether this run has created the cluster
+ * @throws {ExternalError} if enabling it needs consent, or the operator's key is missing
+ */
+export async function enableAfterDeploy(
+  options: VerifyClusterOptions,
+  isNew: boolean,
+  io: VerifyProgress,
+): Promise<AfterDeploy> {
+  const cluster = await definitionOf(await deployedOutputs(options), options);
+  if (cluster?.auth !== true) return { isAuthPending: false, waitMs: options.waitMs };
+
+  return withConnection(options, io, async (connection, outputs) => {
+    const { verdict, endpoints } = await runChecks(
+      connection,
+      outputs,
+      { ...options, checks: ["one-leader"] },
+      io,
+    );
+    // A member that is late must not leave the others open.
+    const hasLeader = endpoints.some(({ status }) => status?.isLeader);
+    if (hasLeader) {
+      const settings = clientOptions(connection);
+      await ClusterClient.with(settings, async (client) => {
+        await enableUnasked(client, cluster, isNew, io);
+        await settle(deleteNeedlessMark(client, settings, io));
+      });
+    }
+    return { isAuthPending: !hasLeader, waitMs: verdict === "healthy" ? options.waitMs : undefined };
+  });
+}
+
+/** Deletes the mark for open watches if no member has one. A deploy restarts no member, so it otherwise stays. */
+async function deleteNeedlessMark(
+  client: ClusterClient,
+  { tls, callTimeoutMs }: ClusterClientOptions,
+  progress: Progress,
+): Promise<void> {
+  const { member, value: mark } = await client.hedged(readWatchMark, progress);
+  if (mark === undefined) return;
+
+  const watched = await membersWithWatches(client, { tls, callTimeoutMs });
+  if (watched.length === 0) await deleteWatchMark(member, mark);
+}
