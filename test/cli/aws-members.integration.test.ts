@@ -150,7 +150,9 @@ test.each([undefined, true])(
     deployed();
     define(auth);
     await etcdctl("user add shop --no-password");
-    onTestFinished(async () => void (await etcdctl("user delete shop")));
+    onTestFinished(async () => {
+      await etcdctl("user delete shop");
+    });
 
     const { code, stdout, stderr } = await run("verify --post-deploy --checks one-leader");
     expect(code, stdout).toBe(EXIT.external);

@@ -210,7 +210,8 @@ export const WATCHES: readonly Scenario[] = [
         await bed.killAfter(bed.up, sleep((durationMs * percent) / 100));
 
         const again = await bed.run(bed.up.filter((word) => word !== "--yes"));
-        if (again.code !== 0) expect(again.output).toContain("--yes");
+        // It may have to ask, or find a member that the killed run had begun to stop.
+        if (again.code !== 0) expect(again.output).toMatch(/--yes|Run `cdktf-etcd up`/);
         await followWarning(bed, again.code === 0 ? again.output : await bed.converges());
         await application.next("write denied");
         await expectNoWatch(bed, application);
