@@ -64,6 +64,8 @@ export interface Process {
   /** Whether systemd started it when the machine booted. Nothing starts a member of a local cluster that way. */
   readonly isFromBoot?: boolean;
   isFrozen: boolean;
+  /** Whether it serves a watch whose access was revoked. */
+  hasOldWatch?: boolean;
   /** If its disk hangs, it is frozen for its peers, but still tells clients what it knew before. */
   lastAnswer?: MemberAnswer | undefined;
 }
@@ -102,6 +104,8 @@ export class Cluster {
   alarms: string[] = [];
   /** The users after the last acknowledged change. */
   users = NO_USERS;
+  /** Revision of the mark for open watches. */
+  watchMark: number | undefined;
   private joins = 0;
 
   /** @param revision that of the last acknowledged write */

@@ -57,6 +57,15 @@ const BLOCKERS = {
 /** An administrator changes the users, which only a cluster with a quorum acknowledges. */
 const USER_CHANGES = {
   "change a user": (_, network) => changeUsers(network, toggleUser),
+  "revoke a watch": ({ process }, network) =>
+    changeUsers(network, (users) => {
+      network.current!.watchMark = Date.now();
+      // Learners refuse watches: `newStreamInterceptor` in etcd's v3rpc/interceptor.go.
+      if (process !== undefined && network.current!.entry(process.data.id)?.isLearner === false) {
+        process.hasOldWatch = true;
+      }
+      return users;
+    }),
   "enable authentication": (_, network) => changeUsers(network, enableAuth),
 } satisfies Faults;
 

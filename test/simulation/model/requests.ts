@@ -1,4 +1,5 @@
 /** etcd's responses, including its rejections. */
+import type { WatchMark } from "../../../lib/access/watch-mark";
 import { leaderAndFollowers, type MembersAnswer } from "../../../lib/changes/cluster-state";
 import { compareData, type DataComparison } from "../../../lib/changes/corruption";
 import type { EtcdApi } from "../../../lib/changes/etcd-api";
@@ -17,6 +18,7 @@ import {
   majorityOf,
   minorOf,
   peerUrlOf,
+  Violation,
   type Cluster,
   type Entry,
   type MemberAnswer,
@@ -285,9 +287,33 @@ export class ModelEtcdApi implements EtcdApi {
     });
   }
 
-  readonly readWatchMark = () => Promise.resolve(undefined);
-  readonly deleteWatchMark = notModelled;
-  readonly membersWithWatches = notModelled;
+  readWatchMark(): Promise<WatchMark | undefined> {
+    const revision = this.network.current?.watchMark;
+    // Without a mark, it is not a step, so that the numbers of the other steps in the tests stay the same.
+    if (revision === undefined) return Promise.resolve(undefined);
+    return this.run.read("read the mark", () => ({ revision: String(revision), isObsolete: false }));
+  }
+
+  deleteWatchMark(_: Via, { revision }: WatchMark): Promise<void> {
+    return this.run.change("delete the mark", () => {
+      const cluster = this.network.current!;
+      if (!this.network.isServing(cluster) || String(cluster.watchMark) !== revision) return;
+      cluster.watchMark = undefined;
+
+      const open = cluster.voters.find((voter) => this.network.processOf(voter)?.hasOldWatch);
+      if (open !== undefined) throw new Violation(`the mark is deleted, but ${open.host} has an old watch`);
+    });
+  }
+
+  membersWithWatches(members: Via): Promise<string[]> {
+    return this.run.read("count the watches", () => {
+      const responding = respondersOf(this.network, members).map(({ entry }) => entry.host);
+      const isClean = (name: string) =>
+        responding.includes(name) && this.network.host(name).process?.hasOldWatch !== true;
+      return members.map(({ name }) => name).filter((name) => !isClean(name));
+    });
+  }
+
   readonly updateUsers = notModelled;
   readonly withClient = notModelled;
 

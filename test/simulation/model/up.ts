@@ -100,6 +100,7 @@ export async function up(project: Project, run: Run, allowDowntime = false): Pro
     command: "up",
     restart: [],
     dryRun: false,
+    endsWatches: true,
     allowDowntime,
     timeoutMs: TIMEOUT_MS,
     isTimeoutGiven: true,

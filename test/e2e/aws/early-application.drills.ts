@@ -1,0 +1,92 @@
+/** Applications that are already running when a cluster on AWS is created, or when their access ends. */
+import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeAll, describe, expect, test, vi } from "vitest";
+import { DEPLOY } from "../../support/aws/shared-steps";
+import { awsDriver } from "../../support/drivers/aws";
+import { Lab } from "../../support/lab/lab";
+import { Terminal } from "../../support/lab/terminal";
+import { processTree } from "../../support/process-tree";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { Testbed } from "../../support/testbed";
+import { STEP_MS } from "../../support/timeouts";
+import { expectNoWatch, followWarning, revokeWhileWatching, startEarly } from "../scenarios/watches";
+import { IN_LAB, instanceIds, setKey, shareLab, useDeployPolicy, WAIT } from "./support/shared-lab";
+
+let lab: Lab;
+let bed: Testbed;
+
+function useNewLab(): void {
+  stopAfterFailure();
+  shareLab(() => lab);
+  beforeAll(async () => {
+    lab = await Lab.create();
+    await useDeployPolicy(lab);
+    bed = new Testbed(awsDriver(lab));
+    await bed.edit({ members: ["a", "b", "c"] });
+  }, STEP_MS);
+}
+
+/** Removes what cdktf adds to the lines of the check. */
+const unwrapped = (output: string): string => output.replace(/\s*\n.*\(local-exec\):\s*/g, " ");
+
+describe("first deploy", IN_LAB, () => {
+  useNewLab();
+
+  test("cdktf deploy: closes a new cluster that an application uses, and its advice ends the watch", async () => {
+    const application = await startEarly(bed);
+    const deployed = await new Terminal(lab).succeeds(DEPLOY);
+    await application.next("write denied");
+    expect(application.watches).toBe(1);
+
+    const before = instanceIds(lab);
+    expect(await followWarning(bed, unwrapped(deployed))).toContain("restarting etcd-0 to end open watches");
+    await expectNoWatch(bed, application);
+    expect(instanceIds(lab).filter((id) => !before.includes(id))).toHaveLength(1);
+    expect(lab.unsafeStops).toEqual([]);
+  });
+
+  test("up: skips the restart with termination protection, and its advice ends the watch", async () => {
+    const [application] = await revokeWhileWatching(bed, "reader");
+    await setKey(lab, ["aws", "terminationProtection"], true);
+    const before = instanceIds(lab);
+    const { output } = await bed.succeeds(bed.up);
+    expect(output).toMatch(/are not ended: termination protection.*terminationProtection: false/);
+    expect(instanceIds(lab)).toEqual(before);
+
+    await setKey(lab, ["aws", "terminationProtection"], false);
+    await bed.succeeds(bed.up);
+    await expectNoWatch(bed, application);
+  });
+});
+
+describe("killed first deploy", IN_LAB, () => {
+  useNewLab();
+
+  test("cdktf deploy: after its check was killed at a random moment, the advice closes the cluster", async () => {
+    const application = await startEarly(bed);
+    const deploy = bed.driver.start(["/bin/sh", "-c", DEPLOY]);
+    const isCheck = ({ pid }: { pid: number }): boolean =>
+      readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("\0--post-deploy");
+    const check = await vi.waitFor(
+      () => processTree(deploy.child.pid!).find(isCheck) ?? expect.fail("no check"),
+      WAIT,
+    );
+
+    // The check enables authentication within about a second after the members serve.
+    await Promise.race([application.next("watching"), deploy.result]);
+    await sleep(Math.random() * 500);
+    process.kill(check.pid, "SIGKILL");
+    expect((await deploy.result).code).toBe(1);
+
+    const again = await bed.driver.start(["/bin/sh", "-c", DEPLOY]).result;
+    if (again.code === 0) await followWarning(bed, unwrapped(again.output));
+    else {
+      expect(unwrapped(again.output)).toMatch(/authentication is still off.*run `cdktf-etcd roll`/);
+      await bed.succeeds(["roll", "--yes"]);
+    }
+    await application.next("write denied");
+    await expectNoWatch(bed, application);
+    await new Terminal(lab).succeeds(DEPLOY);
+  });
+});
