@@ -1,3 +1,4 @@
+import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { Cluster, Member, Target } from "../cluster/cluster";
 import {
@@ -8,6 +9,7 @@ import {
   type PkiLayout,
 } from "../cluster/pki-layout";
 import { UsageError } from "../common/errors";
+import { issuerOf } from "../x509/facts";
 import { pkiAdvice, type PkiAdvice } from "./advice";
 import { LEAF_LIFE_MS, type LeafPurpose } from "./profile";
 
@@ -94,6 +96,10 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
     leaves: [...memberLeaves, clientPlan(layout, OPERATOR)],
   };
 }
+
+/** Whether a certificate's issuer has a name that {@link planPki} gives to the CAs of a cluster. */
+export const isFromManagedCa = (certificate: X509Certificate): boolean =>
+  /^etcd (client|peer) CA of /.test(issuerOf(certificate));
 
 /**
  * Returns the file paths, SANs and signing CA for each of a member's certificates: server, peer and gRPC gateway.

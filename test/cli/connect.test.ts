@@ -1,11 +1,14 @@
 /** The output of `connect`. connect.drills.ts uses it with real clients. */
+import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
 import type { ClusterOutputs } from "../../lib/cluster/outputs";
+import { ensurePki } from "../../lib/pki/issue";
 import { TestAuthority } from "../support/certificates";
 import { cli, inEmptyFolder, writeState } from "../support/in-process";
+import { onLocal } from "../support/pki-project";
 
 const FORMATS = ["shell", "json"] as const;
 /** Names with characters that the output formats have to escape. */
@@ -171,6 +174,126 @@ describe("connect --output json: the operator's key", () => {
     const { code, stdout, stderr } = await cli("connect");
     expect([code, stderr]).toEqual([EXIT.ok, ""]);
     expect(stdout).toContain(TLS.keyFile);
+  });
+});
+
+describe("connect: an application does not get a key with full access", () => {
+  const PKI = "pki/demo.local";
+  const OPERATOR = {
+    caFile: `${PKI}/client-ca.crt`,
+    certFile: `${PKI}/clients/operator.crt`,
+    keyFile: `${PKI}/clients/operator.key`,
+  };
+  const ENDPOINTS = ["--endpoints", "https://127.0.0.1:1"];
+  const K3S = ["--output", "k3s"];
+  const pair = (path: string): string[] => ["--cert", `${path}.crt`, "--key", `${path}.key`];
+
+  function deployedWith(tls: ClusterOutputs["tls"]): void {
+    const member = { name: "etcd-0", endpoint: "https://127.0.0.1:1", peerUrl: "", address: "127.0.0.1" };
+    const value = { schemaVersion: 2, name: "demo", target: "local", members: [member], learners: [], tls };
+    writeState("local", value);
+    writeFileSync("outputs.json", JSON.stringify({ etcd: { value } }));
+  }
+
+  async function deployedWithPki(): Promise<void> {
+    await ensurePki(onLocal({ members: 1 }));
+    await cli("pki", "issue", "--client", "root", "--client", "k3s");
+    deployedWith(OPERATOR);
+  }
+
+  function copyPair(from: string, to = "copy"): string[] {
+    for (const suffix of [".crt", ".key"]) copyFileSync(`${from}${suffix}`, `${to}${suffix}`);
+    return pair(to);
+  }
+
+  async function evalConnect(): Promise<void> {
+    const { stdout } = await cli("connect");
+    const variables = execFileSync("sh", ["-c", `${stdout}\nenv`], { encoding: "utf8" });
+    for (const [, name = "", value] of variables.matchAll(/^(ETCDCTL_\w+)=(.*)$/gm)) vi.stubEnv(name, value);
+  }
+
+  async function refusal(...options: string[]): Promise<string> {
+    const { code, stdout, stderr } = await cli("connect", ...options);
+    expect([code, stdout], options.join(" ")).toEqual([EXIT.usage, ""]);
+    return stderr;
+  }
+
+  test("from the variables of an earlier connect", async () => {
+    await deployedWithPki();
+    await evalConnect();
+    for (const format of ["kubeadm", "kube-apiserver", "k3s", "patroni"]) {
+      expect(await refusal(...ENDPOINTS, "--output", format)).toContain("ETCDCTL_KEY may have full access");
+      expect(await refusal("--output", format)).toContain("needs its own certificate");
+    }
+
+    expect(await refusal(...ENDPOINTS, ...K3S)).toMatch(/use --client k3s .*\n.*use --cert and --key/);
+    expect(await connect("--client", "k3s", ...K3S)).toContain("k3s.key");
+    expect(await connect(...ENDPOINTS, ...pair(`${PKI}/clients/k3s`), ...K3S)).toContain("k3s.key");
+    expect(await connect(...ENDPOINTS)).toContain("operator.key");
+  });
+
+  test("from a copy of the operator's, root's, a member's or a CA's files", async () => {
+    await deployedWithPki();
+    const withEndpoints = [...ENDPOINTS, "--cacert", OPERATOR.caFile];
+    const ofMember = ["server", "peer", "gateway"].map((purpose) => `members/etcd-0/${purpose}`);
+    for (const file of ["clients/operator", "clients/root", "client-ca", ...ofMember]) {
+      for (const source of [[], ["--outputs-file", "outputs.json"], withEndpoints]) {
+        const stderr = await refusal(...source, ...copyPair(`${PKI}/${file}`), ...K3S);
+        expect(stderr, file).toMatch(/k3s needs its own certificate, but \S*copy.crt belongs to/);
+      }
+    }
+
+    rmSync("cluster.yaml");
+    for (const file of ["clients/operator", "members/etcd-0/server"]) {
+      await refusal(...withEndpoints, ...copyPair(`${PKI}/${file}`), ...K3S);
+    }
+    const renamed = copyPair(`${PKI}/clients/k3s`, "operator");
+    expect(await connect(...withEndpoints, ...renamed, ...K3S)).toContain("/srv/operator.key");
+  });
+
+  test("from --client", async () => {
+    await deployedWithPki();
+    for (const client of ["operator", "root", "etcd-0"]) await refusal("--client", client, ...K3S);
+
+    const options = ["--client", "k3s", ...K3S];
+    copyPair(`${PKI}/clients/operator`, `${PKI}/clients/k3s`);
+    const [, file = ""] = /delete (\S+), and run this command again/.exec(await refusal(...options)) ?? [];
+    rmSync(file);
+    const [, command = ""] = /cdktf-etcd (pki .*)/.exec((await cli("connect", ...options)).stderr) ?? [];
+    await cli(...command.split(" "));
+    expect(await connect(...options)).toContain("k3s.key");
+  });
+
+  test("from the files in tls, or a different certificate of their user", async () => {
+    const authority = await TestAuthority.create("own");
+    const issue = async (name: string) => ({ caFile: authority.caFile, ...(await authority.issue(name)) });
+    const tls = {
+      operator: await issue("admin"),
+      client: await issue("etcd-0-server"),
+      peer: await issue("peer"),
+    };
+    await authority.issue("renewed", { commonName: "admin" });
+    await authority.issue("k3s");
+    const absolute = JSON.stringify(tls)
+      .replaceAll('"own/', `"${folder}/own/`)
+      .replaceAll("etcd-0", "{member}");
+    writeFileSync("cluster.yaml", `name: demo\ntarget: local\nmembers: 1\ntls: ${absolute}\n`);
+    deployedWith(tls.operator);
+
+    for (const source of [[], [...ENDPOINTS, "--cacert", authority.caFile]]) {
+      for (const name of ["admin", "renewed", "etcd-0-server", "peer"]) {
+        const stderr = await refusal(...source, ...copyPair(`own/${name}`), ...K3S);
+        expect(stderr, name).toMatch(/belongs to .*\n +use --cert and --key/);
+      }
+      expect(await connect(...source, ...pair("own/k3s"), ...K3S)).toContain("k3s.key");
+    }
+
+    await evalConnect();
+    rmSync("cluster.yaml");
+    await refusal("--outputs-file", "outputs.json", ...copyPair("own/admin"), ...K3S);
+    expect(await refusal(...ENDPOINTS, ...K3S)).toContain("unset ETCDCTL_CERT and ETCDCTL_KEY");
+    for (const name of ["ETCDCTL_CERT", "ETCDCTL_KEY"]) vi.stubEnv(name, undefined);
+    expect(await connect(...ENDPOINTS, ...K3S)).not.toContain("keyfile");
   });
 });
 

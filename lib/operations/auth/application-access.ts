@@ -10,7 +10,8 @@ import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError, type Diagnostic } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import { printNotice, printWarning } from "../../common/print";
-import { clientConfiguration, type ClientConfiguration } from "../../connection/client-configuration";
+import { configurationFor } from "../../connection/application-certificate";
+import type { ClientConfiguration } from "../../connection/client-configuration";
 import { withMembers } from "../../connection/connect";
 import { deployedOutputs } from "../../connection/deployed";
 import type { EndpointOptions } from "../../connection/endpoint-options";
@@ -46,14 +47,14 @@ export async function applicationConfiguration(
   given: EndpointOptions,
   signal: AbortSignal,
 ): Promise<ApplicationConfiguration> {
-  if (given.endpoints !== undefined) return clientConfiguration(given);
+  if (given.endpoints !== undefined) return configurationFor(application, given);
 
   const isPatroni = application === "patroni";
   const deployed = await deployedOutputs(given);
   const options = { ...given, deployed };
   const cluster = await definitionOf(deployed, given);
   if (isPatroni) warnIfGatewayIsOff(cluster, deployed);
-  if (deployed.tls === undefined || given.cert !== undefined) return clientConfiguration(options);
+  if (deployed.tls === undefined || given.cert !== undefined) return configurationFor(application, options);
 
   // Access is only checked if cdktf-etcd manages the application's certificate. Patroni needs a password and access to
   // a key prefix; kube-apiserver and k3s need the role root.
@@ -71,7 +72,7 @@ export async function applicationConfiguration(
     throw new ExternalError(message, { remedy });
   }
 
-  const configuration = await clientConfiguration(needsPassword ? { ...options, user } : options);
+  const configuration = await configurationFor(application, needsPassword ? { ...options, user } : options);
   if (access.length > 0) printWarning(describeNeeds(client, access, "    "));
   return { ...configuration, prefixes: found?.prefixes };
 }
