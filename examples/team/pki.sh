@@ -34,7 +34,7 @@ files() { (cd "$1" && find . ! -type d ! -path '*/.*' | cut -c 3- | sort); }
 
 # Selects the files of an archive. Unknown files, such as client-ca.key.bak, count as CA keys.
 only() {
-  awk -v archive="$1" '{ forAll = /^(members|clients)\/|\.crt$|^(target|finished-rotation-step)$/ }
+  awk -v archive="$1" '{ forAll = /^(members|clients)\/|\.crt$|^(target|deployment|finished-rotation-step)$/ }
     forAll == (archive == "keys")'
 }
 

@@ -125,6 +125,8 @@ export interface AwsCluster extends ClusterOf<AwsMember> {
   readonly target: "aws";
   readonly etcd: EtcdConfig & { readonly release: string; readonly source: EtcdSource };
   readonly aws: Aws;
+  /** @internal Name of the stack that deploys the cluster. Unknown after `defineCluster` or `parseCluster`. */
+  readonly stackName?: string | undefined;
 }
 
 /** Metadata that `cdktf synth` saves for the CLI about a cluster that is defined in the user's own CDKTF stack. */

@@ -1,6 +1,6 @@
 /** Paths of the certificates that `cdktf-etcd pki` manages, relative to the project. */
 import { UsageError } from "../common/errors";
-import type { Cluster, TlsFiles } from "./cluster";
+import type { AwsCluster, Cluster, TlsFiles } from "./cluster";
 
 /** Git-ignored folder in the project that holds the generated certificates and keys, in one subfolder per cluster. */
 export const PKI_ROOT = "pki";
@@ -29,6 +29,8 @@ export interface PkiLayout {
   readonly folder: string;
   /** Path of a file that contains `aws` or `ssh`: the kind of cluster for which the certificates were issued. */
   readonly targetFile: string;
+  /** Path of a file that names the deployment on AWS for which the CAs were created: see {@link deploymentOf}. */
+  readonly deploymentFile: string;
   /** CA that signs server certificates and client certificates. */
   readonly clientCa: KeyPairFiles;
   /** CA that signs peer certificates. */
@@ -70,6 +72,7 @@ export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
   return {
     folder,
     targetFile: `${folder}/target`,
+    deploymentFile: `${folder}/deployment`,
     clientCa: pair("client-ca"),
     peerCa: pair("peer-ca"),
     // Terraform compares this file's digest, so it must be the exact bytes of both CA files, the client's first.
@@ -82,6 +85,11 @@ export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
     gateway: (memberName) => pair(`members/${memberName}/gateway`),
     client: (clientName) => pair(`clients/${clientName}`),
   };
+}
+
+/** Returns the line that identifies a deployment on AWS: `REGION STACK`, or only `REGION` if the stack is unknown. */
+export function deploymentOf({ aws, stackName }: AwsCluster): string {
+  return stackName === undefined ? aws.region : `${aws.region} ${stackName}`;
 }
 
 /** File names of a member's certificates and keys, both in the cluster's S3 bucket and on the member's machine. */

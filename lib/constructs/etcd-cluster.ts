@@ -98,8 +98,9 @@ export class EtcdCluster extends Construct {
   constructor(scope: Construct, id: string, props: EtcdClusterProps | ValidatedClusterProps) {
     super(scope, id);
 
+    const stackName = TerraformStack.of(this).node.id;
     // `stackOption` is the value of `--stack` for the commands in messages.
-    const cluster = { ...clusterOf(this, props), stackOption: stackOption(this) };
+    const cluster = { ...clusterOf(this, props), stackName, stackOption: stackOption(this) };
     this.definition = cluster;
     this.provider = props.provider;
 

@@ -66,6 +66,14 @@ export async function withPkiFolder<T>(
   }
 }
 
+/** Records the deployment on AWS that the folder belongs to, so that plans can refuse a second one. */
+export function recordDeployment({ deployment, layout, projectDir }: Pki): void {
+  if (deployment === undefined) return;
+  explainErrors(() =>
+    replaceFile(join(projectDir, layout.deploymentFile), `${deployment}\n`, CERTIFICATE_MODE),
+  );
+}
+
 /** Writes a new CA's certificate and private key to `files`. */
 export function writeAuthority(files: KeyPairFiles, pem: PemPair): void {
   // The temporary name lets `finishAuthority` recover the certificate if the process is killed after writing the key.

@@ -21,6 +21,7 @@ import {
 } from "./examine";
 import {
   finishAuthority,
+  recordDeployment,
   removeAbandoned,
   replaceLeaf,
   restrictToOwner,
@@ -263,6 +264,8 @@ export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptio
   for (const plane of PLANES) finishAuthority(absolute(pki.authorities[plane], pki));
   const { authorities, leaves, planes, mustCreate } = examineAll(pki, work);
   foldersOf(pki).forEach(removeAbandoned);
+  // The record comes first, so that a killed run leaves no CA without it. Existing CAs may belong to any deployment.
+  if (Object.values(authorities).every(mustCreate)) recordDeployment(pki);
 
   const steps: PkiStep[] = [];
   const take = (step: PkiStep): void => {

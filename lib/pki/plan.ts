@@ -2,6 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { Cluster, Member, Target } from "../cluster/cluster";
 import {
+  deploymentOf,
   MEMBER_CERTIFICATES,
   OPERATOR,
   pkiLayout,
@@ -55,6 +56,8 @@ export interface Pki {
   readonly lifetimeMs: number;
   readonly clusterName: string;
   readonly target: Target;
+  /** The region and the stack of a cluster on AWS; undefined on other targets. */
+  readonly deployment: string | undefined;
   readonly advice: PkiAdvice;
   readonly layout: PkiLayout;
   readonly authorities: Readonly<Record<Plane, AuthorityPlan>>;
@@ -86,6 +89,7 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
     lifetimeMs: cluster.tls?.lifetimeMs ?? LEAF_LIFE_MS,
     clusterName,
     target,
+    deployment: cluster.target === "aws" ? deploymentOf(cluster) : undefined,
     advice: pkiAdvice(cluster),
     layout,
     memberNames: cluster.members.map(({ name }) => name),

@@ -52,7 +52,7 @@ export async function loadCluster(options: DefinitionOptions, alternative?: stri
     readMembers: (path) => readMembers(besideDefinition(file, path)),
   });
   requireSameStack(cluster, file);
-  return cluster;
+  return cluster.target === "aws" ? { ...cluster, stackName: stackId(cluster) } : cluster;
 }
 
 /**

@@ -95,6 +95,12 @@ describe("pki: the folder", () => {
     expect(existsSync("pki")).toBe(false);
   });
 
+  test("of a cluster on AWS records its region and its stack", async () => {
+    define(ON_AWS);
+    await cli("pki", "init");
+    expect(readFileSync("pki/demo/deployment", "utf8")).toBe("eu-central-1 demo-aws\n");
+  });
+
   test("of a cluster on AWS is refused for one over SSH with the same name", async () => {
     define(ON_AWS);
     await cli("pki", "init");

@@ -70,6 +70,7 @@ test("monitoring --stack: takes the members from the stack", async () => {
 test("pki --stack: creates, lists and renews certificates before the first deploy", async () => {
   synth([SHOP], (etcd) => etcd.grantClient("checkout", "checkout-role"));
   expect(await cli("pki", "init", ...STACK)).toMatchObject({ code: EXIT.ok, stderr: "" });
+  expect(readFileSync("pki/shop/deployment", "utf8")).toBe("eu-central-1 platform\n");
   expect((await cli("pki", "issue", "--client", "reports", ...STACK)).code).toBe(EXIT.ok);
   expect((await cli("pki", "renew", "etcd-1", ...STACK)).stdout).toMatch(
     /^using pki\/shop .*\nrenewed pki\/shop\/.*etcd-1/,

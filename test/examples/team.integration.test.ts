@@ -22,6 +22,8 @@ beforeAll(async () => {
   project = await CliProject.createKept({ members: 1 });
   await project.succeeds("up");
   await project.succeeds("pki", "issue", "--client", "shop-ca");
+  // A cluster on AWS has this file, and everyone needs it.
+  await project.write(`${PKI}/deployment`, "eu-central-1 platform\n");
   alice = await Checkout.first(project, NAME);
   bob = await alice.invite("bob", "keys", "ca-keys");
   carol = await alice.invite("carol", "keys");

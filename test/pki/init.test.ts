@@ -4,8 +4,10 @@ import { describe, expect, test } from "vitest";
 import type { KeyPairFiles } from "../../lib/cluster/pki-layout";
 import { DAY_MS } from "../../lib/common/time";
 import type { PkiStep } from "../../lib/pki/issue";
+import { rotateCas } from "../../lib/pki/rotate";
 import { TestAuthority } from "../support/certificates";
 import { daysFromNow, onAws, onLocal, PkiProject } from "../support/pki-project";
+import { killedBefore } from "./support/killed-before";
 
 const ONE = { members: 1 } as const;
 
@@ -114,6 +116,41 @@ describe("pki init: a later run", () => {
     await project.ensure(onLocal(ONE));
     const end = (files: KeyPairFiles): string => project.certificate(files).validTo;
     expect(end(project.layout.server("etcd-0"))).toBe(end(project.layout.clientCa));
+  });
+});
+
+describe("pki init: the record of the deployment on AWS", () => {
+  const RECORD = "pki/demo/deployment";
+  const DEV = { ...onAws({ ...ONE, aws: { region: "eu-west-1" } }), stackName: "dev" };
+  const PROD = { ...onAws(ONE), stackName: "prod" };
+
+  test("is kept by a run for a different deployment, and by a CA rotation", async () => {
+    const project = await PkiProject.withCertificates(DEV);
+    await project.ensure(PROD);
+    for (const step of [1, 2, 3] as const) await rotateCas(PROD, { projectDir: project.folder, step });
+    expect(project.read(RECORD)).toBe("eu-west-1 dev\n");
+  });
+
+  test("is not added to a folder that already has CAs", async () => {
+    const project = await PkiProject.withCertificates(DEV);
+    rmSync(project.path(RECORD));
+    const before = project.contents();
+    await project.ensure(PROD);
+    expect(project.contents()).toEqual(before);
+  });
+
+  test("names the deployment of the first CA, even after a kill", async () => {
+    const owners = new Set<string>();
+    // .gitignore, the target, the record, and three renames for the first CA.
+    for (let file = 0; file <= 6; file += 1) {
+      const project = PkiProject.create();
+      await killedBefore(file, () => project.ensure(DEV));
+      const owner = "demo/client-ca.key" in project.contents() ? "eu-west-1 dev\n" : "eu-central-1 prod\n";
+      await project.ensure(PROD);
+      expect(project.read(RECORD)).toBe(owner);
+      owners.add(owner);
+    }
+    expect(owners.size).toBe(2);
   });
 });
 
