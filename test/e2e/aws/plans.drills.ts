@@ -8,7 +8,7 @@ import type { ClusterDefinition } from "../../../lib/cluster/definition";
 import { pkiLayout } from "../../../lib/cluster/pki-layout";
 import { ensurePki } from "../../../lib/pki/issue";
 import { failureAdvice } from "../../../lib/terraform/failure-advice";
-import { AwsProject } from "../../support/aws/aws-project";
+import { AwsProject, DEPLOY_OPTIONS } from "../../support/aws/aws-project";
 import { existingResources } from "../../support/aws/aws-state";
 import { terraformBinary } from "../../support/terraform";
 import { HANG_MS } from "../../support/timeouts";
@@ -69,6 +69,35 @@ describe("plan", { timeout: HANG_MS }, () => {
     expect(errors).toContain(`  ${server("etcd-0").certFile} expired on`);
     expect(errors).toContain("    run cdktf-etcd pki init\n");
     expect(errors).toContain(`    run chmod 600 ${server("etcd-1").keyFile}`);
+  });
+
+  test("up and cdktf deploy: refuse the folder in pki/ of a different region, and their advice works", async () => {
+    const write = (edit: object) => project.write("cluster.yaml", JSON.stringify({ ...DEFINITION, ...edit }));
+    await write({ aws: { ...DEFINITION.aws, region: "eu-west-1" } });
+    await project.run(["pki", "init"]);
+    await write({});
+
+    let advice = "";
+    for (const deploy of [
+      () => project.shell(`npx cdktf deploy ${DEPLOY_OPTIONS.join(" ")}`),
+      () => project.deploy(),
+    ]) {
+      const { code, output } = await deploy();
+      expect(code, output).not.toBe(0);
+      expect(output).toContain("pki/demo has the CAs and private keys of a different");
+      advice = /echo '.*/.exec(output)?.[0] ?? expect.fail(output);
+    }
+    expect(existingResources(await project.readBack())).toEqual({});
+
+    await write({ name: "other" });
+    expect((await project.run(["up", "--dry-run"])).code).toBe(0);
+    await rm(file("cdktf.out/stacks/other-aws"), { recursive: true });
+
+    await write({});
+    await project.shell(advice);
+    const { errors } = await plan();
+    await rm(file("pki"), { recursive: true });
+    expect(errors).toEqual([]);
   });
 
   test("fails if IAM would reject the default tags of the provider", async () => {
