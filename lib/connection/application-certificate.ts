@@ -1,6 +1,7 @@
 /** Keeps the keys of administrators and members out of the configuration of applications. */
 import type { X509Certificate } from "node:crypto";
-import { commonNameOf, ROOT } from "../client";
+import { ROOT } from "../access/users";
+import { commonNameOf } from "../client";
 import { tlsFilesOf, type Cluster, type TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { OPERATOR, pkiLayout } from "../cluster/pki-layout";
