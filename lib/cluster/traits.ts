@@ -1,5 +1,5 @@
 /** The intended differences between the targets. Everything else is the same for all of them. */
-import type { ClusterIdentity, Target } from "./cluster";
+import { failureTolerance, type ClusterIdentity, type Target } from "./cluster";
 
 interface Traits {
   /** Where the cluster runs, as a phrase that follows its name in messages, e.g. "on AWS". */
@@ -119,3 +119,12 @@ export const TRAITS: Readonly<Record<Target, Traits>> = {
 
 /** Returns a cluster's name and location for messages, e.g. `shop on AWS`. */
 export const labelOf = ({ name, target }: ClusterIdentity): string => `${name} ${TRAITS[target].location}`;
+
+/** Whether commands only restart a member of this cluster with `--allow-downtime`. */
+export const restartNeedsDowntime = ({
+  target,
+  members,
+}: {
+  target: Target;
+  members: readonly unknown[];
+}): boolean => TRAITS[target].asks && failureTolerance(members.length) === 0;

@@ -1,10 +1,10 @@
 /** Endpoints of a deployed cluster, and what `verify` expects of its members. */
 import { existsSync } from "node:fs";
 import { memberUsers } from "../changes/member-users";
-import { failureTolerance, type Cluster, type Target, type TlsFiles } from "../cluster/cluster";
+import type { Cluster, Target, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { pkiLayout } from "../cluster/pki-layout";
-import { TRAITS } from "../cluster/traits";
+import { restartNeedsDowntime, TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
 import { clientFiles, readTlsFiles } from "../project/credentials";
 import { definitionOf } from "../project/definition-file";
@@ -40,7 +40,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
         certificateRemedies: defined && certificateRemedies(defined, tls),
         memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
         auth: defined?.auth,
-        restartNeedsDowntime: TRAITS[target].asks && failureTolerance(members.length) === 0,
+        restartNeedsDowntime: restartNeedsDowntime(outputs),
         ...pkiFacts(outputs, outputs.tls),
         startRemedy: (member) => startRemedy(target, member),
       },

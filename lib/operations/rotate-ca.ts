@@ -3,8 +3,7 @@ import { join } from "node:path";
 import { refuseBlocked, requireUnblocked } from "../changes/blocked";
 import { downtimeError } from "../changes/guards";
 import { requireAllMembers } from "../changes/unreachable";
-import { failureTolerance } from "../cluster/cluster";
-import { labelOf, TRAITS } from "../cluster/traits";
+import { labelOf, restartNeedsDowntime } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { planPki, type Pki } from "../pki/plan";
@@ -48,13 +47,12 @@ export async function rotateCa(options: UpOptions, io: UpIo): Promise<RotationRe
     });
   }
 
-  const traits = TRAITS[cluster.target];
   let isQuiet = false;
   const quietIo = { ...io, onLine: (line: string) => isQuiet || io.onLine(line) };
   return withCluster(cluster, { ...options, command: "up", restart: [] }, quietIo, (context) => {
     requireAllMembers("run this command again", context.deployment.unreachable);
     // The guard of the deploy would refuse only after the files are written.
-    if (traits.asks && options.allowDowntime !== true && failureTolerance(cluster.members.length) === 0) {
+    if (restartNeedsDowntime(cluster) && options.allowDowntime !== true) {
       throw downtimeError(
         "with fewer than three members, the cluster is down while one restarts with new CAs",
       );

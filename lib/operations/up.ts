@@ -1,12 +1,14 @@
 /** The commands `up` and `roll`. */
+import { openWatchesWarning } from "../access/watch-mark";
 import { votersOf } from "../changes/cluster-state";
 import { isCorrupt } from "../changes/compare";
 import { timeLimitMs } from "../changes/time-limit";
 import { failureTolerance, type Cluster } from "../cluster/cluster";
-import { labelOf, TRAITS } from "../cluster/traits";
+import { labelOf, restartNeedsDowntime, TRAITS } from "../cluster/traits";
 import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { counted } from "../common/messages";
+import { printWarning } from "../common/print";
 import { loadCluster } from "../project/definition-file";
 import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import type { Io } from "../project/io";
@@ -102,15 +104,32 @@ async function deploy(
     return { ...result, verification: await verifyChanges(result, options, io) };
   }
 
-  // Without a check, only the members of a new cluster are worth the wait.
+  await finishUnchecked(cluster, result, options, io);
+  return result;
+}
+
+/**
+ * Ends an `up` that has no check.
+ *
+ * @throws {ExternalError} if `auth` could not be applied
+ */
+async function finishUnchecked(
+  cluster: Cluster,
+  result: ChangeResult,
+  options: UpOptions,
+  io: UpIo,
+): Promise<void> {
   const check = checkAfter(result, options);
-  const waits = check !== undefined && result.pendingAuth?.isNew === true;
-  const isAuthPending = waits
-    ? (await enableAfterDeploy(check, true, io)).isAuthPending
-    : result.pendingAuth !== undefined;
+  let isAuthPending = result.pendingAuth !== undefined;
+  // Only the members of a new cluster are worth the wait.
+  if (check !== undefined && result.pendingAuth?.isNew === true) {
+    const enabled = await enableAfterDeploy(check, true, io);
+    isAuthPending = enabled.isAuthPending;
+    if (enabled.hasOpenWatches === true) printWarning(openWatchesWarning(restartNeedsDowntime(cluster)));
+  }
 
   io.onLine(uncheckedWarning(cluster));
-  if (cluster.auth === undefined || !isAuthPending) return result;
+  if (cluster.auth === undefined || !isAuthPending) return;
   throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {
     remedy: authReminder(cluster.auth, commandFor("roll")),
   });

@@ -11,6 +11,8 @@ import { enableUnasked } from "./authentication";
 export interface AfterDeploy {
   /** Whether the definition wants authentication, but no leader has responded. */
   readonly isAuthPending: boolean;
+  /** Whether the mark for open watches remains. @default false */
+  readonly hasOpenWatches?: boolean;
   /** How long the check that follows may wait: not at all if the members have missed that time already. */
   readonly waitMs: VerifyClusterOptions["waitMs"];
 }
@@ -37,28 +39,35 @@ export async function enableAfterDeploy(
       { ...options, checks: ["one-leader"] },
       io,
     );
+    const waitMs = verdict === "healthy" ? options.waitMs : undefined;
     // A member that is late must not leave the others open.
-    const hasLeader = endpoints.some(({ status }) => status?.isLeader);
-    if (hasLeader) {
-      const settings = clientOptions(connection);
-      await ClusterClient.with(settings, async (client) => {
-        await enableUnasked(client, cluster, isNew, io);
-        await settle(deleteNeedlessMark(client, settings, io));
-      });
-    }
-    return { isAuthPending: !hasLeader, waitMs: verdict === "healthy" ? options.waitMs : undefined };
+    if (!endpoints.some(({ status }) => status?.isLeader)) return { isAuthPending: true, waitMs };
+
+    const settings = clientOptions(connection);
+    return ClusterClient.with(settings, async (client) => {
+      await enableUnasked(client, cluster, isNew, io);
+      const isGone = await settle(deleteNeedlessMark(client, settings, io));
+      return { isAuthPending: false, hasOpenWatches: !isGone.ok || !isGone.value, waitMs };
+    });
   });
 }
 
-/** Deletes the mark for open watches if no member has one. A deploy restarts no member, so it otherwise stays. */
+/**
+ * Deletes the mark for open watches if no member has one. A deploy restarts no member, so it otherwise stays.
+ *
+ * @returns whether the mark is gone
+ */
 async function deleteNeedlessMark(
   client: ClusterClient,
   { tls, callTimeoutMs }: ClusterClientOptions,
   progress: Progress,
-): Promise<void> {
+): Promise<boolean> {
   const { member, value: mark } = await client.hedged(readWatchMark, progress);
-  if (mark === undefined) return;
+  if (mark === undefined) return true;
 
   const watched = await membersWithWatches(client, { tls, callTimeoutMs });
-  if (watched.length === 0) await deleteWatchMark(member, mark);
+  if (watched.length > 0) return false;
+
+  await deleteWatchMark(member, mark);
+  return true;
 }
