@@ -49,7 +49,7 @@ export interface AuthPlan {
 export interface AuthRequest {
   /** Whether this run has created the cluster. No application depends on it yet, so nothing may keep it open. */
   readonly isNew: boolean;
-  /** Is called with the latest plan before it is applied, and throws to prevent that. */
+  /** Checks the latest plan before it is applied, and throws to stop it. */
   readonly review: (plan: AuthPlan) => Promise<void> | void;
 }
 

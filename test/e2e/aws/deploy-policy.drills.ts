@@ -23,6 +23,8 @@ const definition = (aws: object = {}): string =>
     name: "locks",
     target: "aws",
     members: 1,
+    // No machine boots, so `up` could not enable authentication.
+    auth: "keep",
     postDeployCheck: false,
     etcd: { source: "download" },
     aws: {

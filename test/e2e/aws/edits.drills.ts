@@ -41,6 +41,8 @@ beforeAll(async () => {
   life = await ClusterLife.begin();
   await enforceDeployPolicy(life.project.emulator);
   await life.define({
+    // No machine boots, so `up` could not enable authentication.
+    auth: "keep",
     postDeployCheck: false,
     aws: { terminationProtection: false, permissionsBoundary: boundaryArn() },
   });

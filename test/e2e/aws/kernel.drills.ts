@@ -28,6 +28,8 @@ describe.for(["amd64", "arm64"] as const)("a member in QEMU on %s", IN_LAB, (arc
     await lab.define({ members: 1 });
     await useDeployPolicy(lab);
     await setKey(lab, ["postDeployCheck"], false);
+    // The machine only boots after `up`.
+    await setKey(lab, ["auth"], "keep");
     await succeeds(project.run(["pki", "init"]));
     // `lab.deploy` would boot the instance as a container.
     await succeeds(project.deploy());
@@ -73,6 +75,7 @@ describe.for(["amd64", "arm64"] as const)("a member in QEMU on %s", IN_LAB, (arc
     await untilBooted();
 
     // Without the post-deploy check, this command enables authentication.
+    await setKey(lab, ["auth"], true);
     await succeeds(lab.project.run(["roll", "--yes"]));
 
     await expectHealthyBoot();

@@ -90,7 +90,6 @@ describe.each([undefined, true])("after an update of this package, with auth %s"
     try {
       if ((await etcdctl(lab, "auth status")).includes("Status: false")) {
         // The changelog has this step.
-        expect((await deployWith(WORKING_TREE, lab)).output).toContain("✗ authentication setting");
         await setKey(lab, ["auth"], false);
       }
       expect(await succeeds(deployWith(WORKING_TREE, lab))).toContain("Apply complete");

@@ -27,7 +27,7 @@ export interface Changes {
   readonly release?: string;
   readonly settings?: SettingsInput;
   readonly tls?: false | undefined;
-  readonly auth?: boolean;
+  readonly auth?: boolean | "keep";
   readonly postDeployCheck?: boolean;
   readonly aws?: Partial<AwsDefinition>;
 }
