@@ -17,7 +17,7 @@ const LONGEST = [
   "test/e2e/aws/upgrades",
   "test/e2e/aws/package-update",
   "test/e2e/aws/kernel",
-  "test/tour/",
+  "test/tour/tour",
   "test/e2e/aws/cluster",
   "test/e2e/aws/existing-vpc",
   "test/e2e/aws/acceptance/safety",
