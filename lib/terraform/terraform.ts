@@ -6,6 +6,7 @@ import { stripVTControlCharacters } from "node:util";
 import { ExternalError } from "../common/errors";
 import { counted, joinAnd } from "../common/messages";
 import { runProgram } from "../common/run-program";
+import { Configuration } from "./configuration";
 import { failureAdvice } from "./failure-advice";
 import {
   NOT_RUNNING,
@@ -94,6 +95,7 @@ export class Terraform {
   private readonly runFolder: string;
   private readonly planFile: string;
   private planned: readonly PlannedChange[] = [];
+  private targets: readonly string[] = [];
 
   constructor(private readonly options: TerraformOptions) {
     this.runFolder = resolve(options.runFolder ?? options.folder);
@@ -115,6 +117,16 @@ export class Terraform {
     if (result.exitCode !== 0) throw this.failure("init", result);
   }
 
+  /** Reads the synthesized configuration. */
+  configuration(): Configuration {
+    return new Configuration(this.options.folder);
+  }
+
+  /** Limits all later plans to these addresses, and to what they depend on. */
+  limitPlansTo(addresses: readonly string[]): void {
+    this.targets = addresses.map((address) => `-target=${address}`);
+  }
+
   /**
    * Runs `terraform plan`, and saves the plan for {@link apply}.
    *
@@ -123,7 +135,7 @@ export class Terraform {
    */
   async plan(args: readonly string[] = []): Promise<Plan> {
     const flags = ["-json", "-input=false", "-detailed-exitcode", `-out=${this.planFile}`];
-    const result = await this.run(["plan", ...flags, ...args]);
+    const result = await this.run(["plan", ...flags, ...this.targets, ...args]);
     if (result.exitCode !== 0 && result.exitCode !== 2) throw this.failure("plan", result);
     if (this.options.verbose === true) await this.run(["show", "-no-color", this.planFile]);
 

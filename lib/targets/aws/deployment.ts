@@ -27,7 +27,8 @@ import {
 import { BucketClient, type BucketAddress } from "./backups/bucket-client";
 import { BucketStore } from "./backups/bucket-store";
 import { AwsRestoreMachines } from "./backups/restore-machines";
-import { plannedMembers, refuseOutsideChanges } from "./planned-members";
+import { planOwnChanges } from "./own-changes";
+import { plannedMembers } from "./planned-members";
 import { initStack, stateOf } from "./run-terraform";
 import type { AwsSession } from "./session";
 import { readOutputs, surveyStack } from "./survey";
@@ -183,9 +184,9 @@ export class AwsDeployment implements Deployment {
     }
 
     const stack = await initStack(this.cluster, this.session);
-    const { resources } = await stack.terraform.plan();
+    const plan = await stack.terraform.plan();
     // A new instance and a new volume both need a new attachment.
-    if (!resources.some(({ type }) => type === "aws_volume_attachment")) return outputs;
+    if (!plan.resources.some(({ type }) => type === "aws_volume_attachment")) return outputs;
 
     const json = await stack.terraform.planJson();
     // This refuses plans that delete data.
@@ -193,7 +194,7 @@ export class AwsDeployment implements Deployment {
       ...outputs,
       members: outputs.members.map((member) => ({ ...member, aws: {} })),
     });
-    refuseOutsideChanges(json, stack.ownResources);
+    const { resources } = await planOwnChanges(stack, { plan, json, args: [] }, io.onLine);
 
     io.onResources?.(resources);
     await io.ask(applyQuestion(this.cluster));

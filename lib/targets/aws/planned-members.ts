@@ -177,24 +177,3 @@ export function refuseOtherChanges(changes: readonly PlannedChange[], resource: 
     { remedy: "run the same command again to review these changes" },
   );
 }
-
-/**
- * Throws if a Terraform plan changes resources that share the user's stack but do not belong to the cluster.
- *
- * @param ownResources addresses of the cluster's resources; undefined if the stack has no others
- * @throws {UsageError} if the plan changes other resources
- */
-export function refuseOutsideChanges(plan: PlanJson, ownResources: readonly string[] | undefined): void {
-  // Only the user's own `cdktf deploy` may change other resources, because the synthesized stack may be out of date.
-  const others = (plan.resource_changes ?? [])
-    .filter(({ change }) => change.actions.some((action) => !["no-op", "read"].includes(action)))
-    .map(({ address }) => address)
-    .filter((address) => ownResources?.includes(address.replace(/\[.*/, "")) === false)
-    // A different cluster's post-deploy check is exempt: it fails the user's deploy until that cluster is repaired.
-    .filter((address) => !/^terraform_data\..*verify_endpoints/.test(address));
-  if (others.length === 0) return;
-  throw new UsageError(
-    `the stack also changes resources that the cluster does not define: ${joinAnd(others)}`,
-    { remedy: "run `npx cdktf deploy`, then the same command again" },
-  );
-}

@@ -15,13 +15,8 @@ import { NO_WORK, type Survey, type SurveyRequest } from "../target";
 import { AwsAccess } from "./access";
 import { accessAdvice, ALLOW_REMOVALS, checkFeasible, prepareChange, type ChangeKind } from "./change";
 import { AwsMachines } from "./machines";
-import {
-  plannedMembers,
-  refuseExchange,
-  refuseOutsideChanges,
-  type PlannedMembers,
-  type PlannedOutput,
-} from "./planned-members";
+import { planOwnChanges } from "./own-changes";
+import { plannedMembers, refuseExchange, type PlannedMembers, type PlannedOutput } from "./planned-members";
 import { stateOf, type Stack } from "./run-terraform";
 import type { AwsSession } from "./session";
 
@@ -67,7 +62,8 @@ export async function surveyStack(
   );
   refuseOutdatedFolder(cluster, served);
 
-  const plan = await terraform.plan([...planOptions, ALLOW_REMOVALS]);
+  const args = [...planOptions, ALLOW_REMOVALS];
+  const full = await terraform.plan(args);
   const json = await terraform.planJson();
   const output = json.output_changes?.[stack.output]?.after as PlannedOutput | undefined;
   if (output?.name !== deployed.name) {
@@ -77,10 +73,10 @@ export async function surveyStack(
   const requested = selectMembers(output, restart);
 
   const kind = kindOf(command, access, planned);
+  // A removal applies only its own part of the plan.
+  const plan = kind === "removal" ? full : await planOwnChanges(stack, { plan: full, json, args }, io.onLine);
   const machines = new AwsMachines(planned, { ...options, terraform, access, checkLock, requested }, io);
   const change = { kind, terraform, plan, planned, machines, access, onLine: io.onLine };
-  // A removal applies only its own part of the plan.
-  if (kind !== "removal") refuseOutsideChanges(json, stack.ownResources);
 
   const users = memberUsers(deployed, deployed.tls, planned.wanted);
   const survey: Omit<Survey, "scope" | "machines"> = {
