@@ -35,7 +35,8 @@ class ShopStack extends TerraformStack {
       }),
     });
     // The instance gets its private key from the cluster's bucket. User data and Terraform's state do not contain it.
-    // After the deploy, let it use its keys in etcd:
+    // The role gets access only after the deploy's check, so the instance retries the download without a limit.
+    // After the deploy, give the application its keys in etcd:
     // npx cdktf-etcd grant checkout --prefix /checkout/ --read --write --stack cdktf.out/stacks/shop
     const files = etcd.grantClient(CLIENT, role);
 
@@ -48,7 +49,8 @@ class ShopStack extends TerraformStack {
       vpcSecurityGroupIds: [group.id],
       iamInstanceProfile: new IamInstanceProfile(this, "profile", { role: role.name }).name,
       metadataOptions: { httpTokens: "required" },
-      // Replace this with your application. The output is in /var/log/cloud-init-output.log.
+      // The last line only tests the connection. Replace it with your application, which must retry its requests until
+      // the grant. The output is in /var/log/cloud-init-output.log.
       userData: `#!/bin/sh
 umask 077
 mkdir -p /etc/${CLIENT}

@@ -93,6 +93,8 @@ export class EtcdCluster extends Construct {
   private readonly storage: Storage;
   private readonly securityGroup: SecurityGroup;
   private readonly provider: TerraformProvider | undefined;
+  /** Terraform address of the check at the end of a deploy. */
+  private readonly check: string | undefined;
   private readonly clientNames: string[] = [];
 
   constructor(scope: Construct, id: string, props: EtcdClusterProps | ValidatedClusterProps) {
@@ -140,7 +142,8 @@ export class EtcdCluster extends Construct {
 
     // The check at the end of the deploy and the commands find the cluster through its outputs.
     this.outputs = this.collectOutputs(network);
-    if (cluster.postDeployCheck) addPostDeployCheck(this, cluster, this.outputs, deployed.isEmpty);
+    if (cluster.postDeployCheck)
+      this.check = addPostDeployCheck(this, cluster, this.outputs, deployed.isEmpty);
     const clusterOutput = addOutputs(this, cluster, this.outputs);
     // Commands with `--stack` have no cluster.yaml, so they read the definition from the stack's folder.
     writeDefinition(this, clusterOutput, this.clientNames);
@@ -195,13 +198,16 @@ export class EtcdCluster extends Construct {
    * to read them. `cdktf-etcd pki init --stack FOLDER` creates them. This does not open a port: see {@link allowFrom}.
    * After the deploy, give the application its keys with `cdktf-etcd grant`.
    *
+   * The role gets access only after the check at the end of the deploy, so the application must retry its download.
+   *
    * @param name common name of the certificate, which is the application's user in etcd
    * @param role an `IamRole` or `DataAwsIamRole` in the cluster's AWS account, or its name
    * @throws {UsageError} if a name is invalid, reserved or already granted, or if `tls` is false or has your own files
    */
   grantClient(name: string, role: string | { readonly name: string }): ClientFiles {
     const roleName = typeof role === "object" ? role.name : role;
-    const files = addClientCertificate(this, this.cluster, this.storage, { clientName: name, roleName });
+    const client = { clientName: name, roleName, check: this.check };
+    const files = addClientCertificate(this, this.cluster, this.storage, client);
     this.clientNames.push(name);
     return files;
   }

@@ -15,6 +15,7 @@ import { authTrigger, TerraformData } from "./terraform-data";
  * `parent`. This includes resources that are added to `parent` after this call.
  *
  * @param isNew Terraform expression for whether this apply creates the cluster
+ * @returns the check's address, for the `depends_on` of resources that wait for it. Their changes do not trigger it.
  * @see https://developer.hashicorp.com/terraform/language/data-sources#dependencies
  */
 export function addPostDeployCheck(
@@ -22,7 +23,7 @@ export function addPostDeployCheck(
   cluster: AwsCluster,
   outputs: ClusterOutputs,
   isNew: string,
-): void {
+): string {
   const scope = new Construct(parent, "verify");
 
   // During synthesis, because `allowFrom` can add the network of this machine.
@@ -34,13 +35,17 @@ export function addPostDeployCheck(
   });
 
   // Our own `terraform_data` has no property `id`, so the check does not refer to itself.
-  const addresses = (): string[] =>
+  const resources = (): TerraformResource[] =>
     parent.node
       .findAll()
       .filter(
         (node): node is TerraformResource => TerraformResource.isTerraformResource(node) && "id" in node,
-      )
-      .map(({ terraformResourceType, friendlyUniqueId }) => `${terraformResourceType}.${friendlyUniqueId}`)
+      );
+  const addresses = (): string[] => resources().map(addressOf).toSorted();
+  const beforeCheck = (): string[] =>
+    resources()
+      .filter(({ dependsOn = [] }) => !dependsOn.includes(addressOf(check)))
+      .map(addressOf)
       .toSorted();
 
   // The trigger is a data source with all resources in `depends_on`. If one changes, the data source is unknown during
@@ -48,7 +53,7 @@ export function addPostDeployCheck(
   // report harmless drift, such as `tags = {}`.
   // This data source sends no request.
   const afterChanges = new DataAwsPartition(scope, "after_changes");
-  afterChanges.dependsOn = Lazy.listValue({ produce: addresses });
+  afterChanges.dependsOn = Lazy.listValue({ produce: beforeCheck });
   const digest = (): string => createHash("sha256").update(addresses().join()).digest("hex").slice(0, 12);
 
   // Only the IDs of the instances: Terraform reports outdated members itself.
@@ -61,7 +66,7 @@ export function addPostDeployCheck(
   // Otherwise, the check would advise commands for the cluster in `cluster.yaml`.
   const stack =
     cluster.stackOption === undefined ? [] : ["--stack", `${cluster.name}=${cluster.stackOption}`];
-  new TerraformData(scope, "endpoints", {
+  const check = new TerraformData(scope, "endpoints", {
     triggersReplace: {
       changes: afterChanges.partition,
       // A removed block is no longer in `depends_on`, and `-target` can replace a member without the check.
@@ -75,4 +80,8 @@ export function addPostDeployCheck(
       },
     ],
   });
+  return addressOf(check);
 }
+
+const addressOf = ({ terraformResourceType, friendlyUniqueId }: TerraformResource): string =>
+  `${terraformResourceType}.${friendlyUniqueId}`;

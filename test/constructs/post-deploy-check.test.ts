@@ -35,6 +35,19 @@ test("post-deploy check: is triggered by every resource of the cluster, includin
   expect(triggers(stack)).not.toEqual(triggers(Synthesized.of(TerraformStack.of(cluster()))));
 });
 
+test.each([
+  [true, [expect.stringMatching(/^terraform_data\.etcd_verify_endpoints/)]],
+  [false, undefined],
+])("grantClient: the role's policy waits for the check if there is one (%s)", (postDeployCheck, expected) => {
+  const etcd = cluster({}, { postDeployCheck });
+  etcd.grantClient("checkout", "checkout-role");
+  const stack = Synthesized.of(TerraformStack.of(etcd));
+  const policy = stack.all("aws_iam_role_policy").find(({ role }) => role === "checkout-role");
+  expect(policy?.["depends_on"]).toEqual(expected);
+  // That would be a cycle.
+  expect(JSON.stringify(stack.data("aws_partition"))).not.toContain("client_checkout_role_policy");
+});
+
 /** The warnings about the check after a synthesis on a machine that only has these programs. */
 function warningsOf(etcd: EtcdCluster, programs: readonly string[] = []): string[] {
   const folder = temporaryFolder("bin", process.cwd());

@@ -29,6 +29,13 @@ export interface ClientFiles {
   readonly keyUrl: string;
 }
 
+interface ClientProps {
+  readonly clientName: string;
+  readonly roleName: unknown;
+  /** Address of the check at the end of a deploy; undefined with `postDeployCheck: false`. */
+  readonly check: string | undefined;
+}
+
 /**
  * Adds an application's client certificate and key to the cluster's S3 bucket, and allows the application's IAM role to
  * read them. The IAM roles of members and of other applications get no access.
@@ -37,7 +44,7 @@ export function addClientCertificate(
   parent: Construct,
   cluster: AwsCluster,
   storage: Storage,
-  { clientName, roleName }: { clientName: string; roleName: unknown },
+  { clientName, roleName, check }: ClientProps,
 ): ClientFiles {
   if (typeof clientName !== "string") {
     throw new UsageError("grantClient: pass the client's name, then its role");
@@ -80,7 +87,7 @@ export function addClientCertificate(
   }
 
   const objects = `${storage.bucketArn}/${prefix}*`;
-  new IamRolePolicy(scope, "role_policy", {
+  const policy = new IamRolePolicy(scope, "role_policy", {
     // Roles are global, so the region prevents conflicts between clusters with the same name.
     name: `etcd-${cluster.name}-${clientName}-${cluster.aws.region}`,
     role: roleName,
@@ -91,6 +98,8 @@ export function addClientCertificate(
       ],
     }).json,
   });
+  // Until the check has enabled authentication, the key gives access to everything in etcd.
+  if (check !== undefined) policy.dependsOn = [check];
 
   const folder = `s3://${storage.bucketName}/${prefix}`;
   return { caUrl: `${folder}ca.crt`, certUrl: `${folder}client.crt`, keyUrl: `${folder}client.key` };
