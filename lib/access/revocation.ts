@@ -5,7 +5,7 @@ import { UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import { comparePermissions, type AccessStep } from "./compare";
 import { accessWords, rangeWords, textOf } from "./permission-table";
-import { accessTo, isSameRange, overlap, prefixOf, without, type Permission } from "./permissions";
+import { accessTo, hasAccess, isSameRange, overlap, prefixOf, without, type Permission } from "./permissions";
 import { formatPrefix } from "./prefix";
 import { ROOT, type User, type UserState } from "./users";
 import { WATCH_MARK } from "./watch-mark";
@@ -65,12 +65,29 @@ function remainingError(
     `nothing was revoked, because ${quoteForShell(state.name)} would keep access through ${joinAnd(causes)}`,
     {
       remedy: [
-        "these commands remove it, and can remove more; afterwards, grant what the user still needs:",
+        "to remove that too, run the following, then grant again what the user still needs:",
         ...commandsToRemove(state, named).map((command) => `  ${command}`),
+        ...narrowingAdvice(state, named),
       ].join("\n"),
     },
   );
 }
+
+/** Returns how to remove only the named permission, because a user who has granted a narrower one wants to keep it. */
+function narrowingAdvice({ name, ownRole }: UserState, [range, ...others]: readonly Permission[]): string[] {
+  const held = accessTo(ownRole?.permissions ?? [], range!);
+  const prefix = textArgument(prefixOf(range!));
+  // etcdctl would also remove the access that was not named.
+  if (!prefix || others.length > 0 || !hasAccess(held) || hasAccess(without(held, range!))) return [];
+
+  const commands = [etcdctlCommand("role revoke-permission --prefix", name, prefix), markCommand()];
+  return [
+    `to keep that access, and delete only the permission on ${rangeWords(range!)}, run ${joinAnd(commands.map((command) => `\`${command}\``))}`,
+  ];
+}
+
+/** Returns the command that leaves the mark for open watches, which etcdctl's own changes do not. */
+const markCommand = (): string => etcdctlCommand("put", WATCH_MARK, "must-end");
 
 /** Returns the commands after which the user has none of the named access. */
 function commandsToRemove(state: UserState, named: readonly Permission[]): string[] {
@@ -85,12 +102,16 @@ function commandsToRemove(state: UserState, named: readonly Permission[]): strin
     return etcdctlCommand("role revoke-permission", role, ...rangeArguments(permission!)!);
   });
 
-  const prefixes = ranges.map((range) => `--prefix ${formatPrefix(range.key.toString())}`);
+  // A prefix that was never granted is left out, unless the command would have none.
+  const granted = ranges.filter((range) => hasAccess(accessTo(state.ownRole?.permissions ?? [], range)));
+  const prefixes = (granted.length > 0 ? granted : ranges).map(
+    (range) => `--prefix ${formatPrefix(range.key.toString())}`,
+  );
   const words = [commandFor("grant"), quoteForShell(state.name), ...(revokesAll ? ["--all-keys"] : prefixes)];
   if (canRead !== canWrite) words.push(canRead ? "--read" : "--write");
 
-  // etcdctl leaves no mark for open watches. With it, the last command says how to end them.
-  if (canRead && byHand.length > 0) byHand.push(etcdctlCommand("put", WATCH_MARK, "revoked"));
+  // With the mark, the last command says how to end the open watches.
+  if (canRead && byHand.length > 0) byHand.push(markCommand());
   return [...new Set(byHand), [...words, "--revoke"].join(" ")];
 }
 

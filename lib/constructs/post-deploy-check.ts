@@ -1,11 +1,11 @@
 import { DataAwsPartition } from "@cdktf/provider-aws/lib/data-aws-partition";
-import { Annotations, Aspects, Lazy, TerraformResource } from "cdktf";
+import { Annotations, Aspects, Lazy, TerraformResource, TerraformStack } from "cdktf";
 import { Construct } from "constructs";
 import { createHash } from "node:crypto";
 import type { AwsCluster } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { accessWarning } from "../project/deploy-warnings";
-import { IS_NEW_VARIABLE, OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
+import { AUTH_PENDING_VARIABLE, IS_NEW_VARIABLE, OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import { cliCommand } from "./cli-command";
 import { addLocal } from "./hcl-string";
 import { authTrigger, TerraformData } from "./terraform-data";
@@ -71,7 +71,7 @@ export function addPostDeployCheck(
       changes: afterChanges.partition,
       // A removed block is no longer in `depends_on`, and `-target` can replace a member without the check.
       resources: Lazy.stringValue({ produce: () => `${digest()}-\${sha1(jsonencode(${input}.members))}` }),
-      ...authTrigger(cluster),
+      ...(cluster.auth === true ? addPendingTrigger(scope, cluster) : authTrigger(cluster)),
     },
     provisioners: [
       {
@@ -81,6 +81,16 @@ export function addPostDeployCheck(
     ],
   });
   return addressOf(check);
+}
+
+/** Returns the trigger for `auth: true`, which differs after an apply that has not confirmed authentication. */
+function addPendingTrigger(scope: Construct, { name }: AwsCluster): Record<string, string> {
+  // An override, because all clusters of a stack share it.
+  TerraformStack.of(scope).addOverride(`variable.${AUTH_PENDING_VARIABLE}`, {
+    default: "",
+    description: "Only for cdktf-etcd, which enables authentication after Terraform has finished",
+  });
+  return { auth: `\${var.${AUTH_PENDING_VARIABLE} == "${name}" ? "pending" : "true"}` };
 }
 
 const addressOf = ({ terraformResourceType, friendlyUniqueId }: TerraformResource): string =>

@@ -29,6 +29,12 @@ export const STACK_ID_VARIABLE = "CDKTF_ETCD_STACK_ID";
 export const isRunByTerraform = (): boolean => process.env[TRIGGER_VARIABLE] !== undefined;
 
 /**
+ * Terraform variable with the name of a cluster whose authentication may still be off. The check does nothing under our
+ * own commands, so they set this, and the next `cdktf deploy` runs the check even if nothing else has changed.
+ */
+export const AUTH_PENDING_VARIABLE = "cdktf_etcd_auth_pending";
+
+/**
  * Terraform variable that turns off the checks against deleting a member's EC2 instance and data volume. The cdktf-etcd
  * CLI sets it, because it removes the member from etcd first.
  */

@@ -96,6 +96,7 @@ export class Terraform {
   private readonly planFile: string;
   private planned: readonly PlannedChange[] = [];
   private targets: readonly string[] = [];
+  private variables: NodeJS.ProcessEnv = {};
 
   constructor(private readonly options: TerraformOptions) {
     this.runFolder = resolve(options.runFolder ?? options.folder);
@@ -120,6 +121,11 @@ export class Terraform {
   /** Reads the synthesized configuration. */
   configuration(): Configuration {
     return new Configuration(this.options.folder);
+  }
+
+  /** Sets a variable for all later plans. Unlike `-var`, this works if the stack does not declare it. */
+  setVariable(name: string, value: string): void {
+    this.variables = { ...this.variables, [`TF_VAR_${name}`]: value };
   }
 
   /** Limits all later plans to these addresses, and to what they depend on. */
@@ -177,7 +183,13 @@ export class Terraform {
 
   private get env(): NodeJS.ProcessEnv {
     const automation = { CHECKPOINT_DISABLE: "1", TF_IN_AUTOMATION: "1" };
-    return { ...process.env, ...automation, ...stepEnvironment(this.runFolder), ...this.options.env };
+    return {
+      ...process.env,
+      ...automation,
+      ...stepEnvironment(this.runFolder),
+      ...this.options.env,
+      ...this.variables,
+    };
   }
 
   /**

@@ -166,7 +166,7 @@ describe("with auth: true", () => {
     await run("etcdctl user add app:planted");
     await run("etcdctl user grant-role app web");
     const users =
-      /keep their access.*\n.*\n +app +web +read and write +\/web\/\*\n[^]*password of app and patroni\n[^]*cannot ask/;
+      /have the permissions below.*\n.*\n +app +web +read and write +\/web\/\*\n[^]*password of app and patroni\n[^]*cannot ask/;
     for (const command of ["up", "roll"]) expect(await fails(command)).toMatch(users);
     await run("down");
     const output = await fails("up");

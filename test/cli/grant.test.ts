@@ -101,7 +101,7 @@ unchanged role my-app to user my-app`);
     const { code, stdout, stderr } = await grant("my-app", "--prefix", "/mistake/", "--revoke");
     expect(code).toBe(EXIT.external);
     expect(stdout).toContain("revoked   read on /mistake/*");
-    expect(stderr).toContain("error: my-app only loses this access when authentication is enabled");
+    expect(stderr).toContain("my-app keeps full access until authentication is enabled");
   });
 
   test("refuses a password and a role that an application has created, and its advice takes them away", async () => {
@@ -208,7 +208,7 @@ users with full access: operator and root
     const whole = await grant("my-app", "--prefix", "/b*", "--prefix", `${APP}*`, "--revoke");
     expect(whole.stdout).toContain("revoked   read and write on /micro/user-srv/* from role my-app\n");
     expect((await grant("my-app", "--prefix", APP, "--revoke")).stdout.split("\n")[0]).toBe(
-      "nothing to revoke: role my-app has no permission to read and write /micro/user-srv/*",
+      "nothing to revoke: role my-app has no permission to read or write /micro/user-srv/*",
     );
     await expect(etcdctlAs("my-app", "put", `${APP}x`, "1")).rejects.toThrow(DENIED);
     expect((await grant("my-ap", "--prefix", APP, "--revoke")).stderr).toMatch(
@@ -261,6 +261,18 @@ users with full access: operator and root
       expect((await grant(name)).stderr).toContain("open watches");
     },
   );
+
+  test("--revoke of a wide prefix also says how to keep a narrower one", async () => {
+    await grant("narrow", "--prefix", "/shop*", "--prefix", "/shop/", "--read");
+    await asOperator(`del ${WATCH_MARK}`);
+    const { code, stderr } = await grant("narrow", "--prefix", "/shop", "--revoke");
+    expect(code).toBe(EXIT.usage);
+
+    await runInShell(stderr.match(/(?<=`cdktf-etcd )etcdctl [^`]+/g) ?? []);
+    expect(await can("narrow", "get", "/shop-admin/a")).toBe(false);
+    expect(await can("narrow", "get", "/shop/a")).toBe(true);
+    expect((await grant("narrow")).stderr).toContain("open watches");
+  });
 
   test("--revoke does not advise taking root from the operator", async () => {
     const { code, stderr } = await grant("operator", "--all-keys", "--revoke");

@@ -100,7 +100,9 @@ async function grant(name: string | undefined, options: GrantOptions, signal: Ab
 
     warnAboutDisabledAuth(connection, options);
     if (request?.kind === "revoke") {
-      throw new ExternalError(`${request.name} only loses this access when authentication is enabled`);
+      throw new ExternalError(
+        `the role is changed, but ${request.name} keeps full access until authentication is enabled`,
+      );
     }
   });
 }
@@ -154,7 +156,7 @@ function checkOptions(name: string | undefined, options: GrantOptions, isList: b
     [!isList && name === undefined, "the user name is missing"],
     [!isList && name === ROOT, "root already has access to all keys"],
     [!isList && !selectsKeys(options), "--prefix or --all-keys is required"],
-    [hasEmptyPrefix, "--prefix must not be empty; for all keys, use --all-keys"],
+    [hasEmptyPrefix, "--prefix must not be empty or only *; for all keys, use --all-keys"],
     [prefixes.length > 0 && allKeys, "--all-keys and --prefix cannot be combined"],
     [!isList && !root && !revoke && !read && !write, "--read or --write is required"],
     [revoke && passwordFile !== undefined, "--password-file cannot be combined with --revoke"],

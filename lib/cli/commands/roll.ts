@@ -22,7 +22,7 @@ export function declare(program: CliCommand): void {
 Locally and over SSH, this also applies changes in the definition, like \`cdktf-etcd up\`.
 On AWS, it does what \`cdktf deploy\` leaves out: it promotes new members, replaces outdated
 instances, and removes members that are no longer defined.
-After a revocation, it also restarts the members that have open watches.
+It also applies the setting auth, and restarts the members whose watches have lost their access.
 `,
     );
 }

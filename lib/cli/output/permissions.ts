@@ -28,7 +28,7 @@ function revocationLines(steps: readonly AccessStep[], { name, permissions }: Gr
   if (changes.length > 0) return changes.map(stepLine);
   return permissions.map(
     (named) =>
-      `nothing to revoke: role ${name} has no permission to ${accessWords(named)} ${rangeWords(named)}`,
+      `nothing to revoke: role ${name} has no permission to ${accessWords(named).replace("and", "or")} ${rangeWords(named)}`,
   );
 }
 

@@ -117,7 +117,10 @@ function describeOthers(others: readonly User[], withPassword: readonly string[]
   const table = permissionTable(others).replace(/^/gm, "  ").split("\n");
   const names = others.map(({ name }) => name).filter((name) => withPassword.includes(name));
   if (names.length > 0) table.push(`  any client could have set the password of ${listOf(names)}`);
-  return ["these users keep their access; check them, because any client could have created them:", ...table];
+  return [
+    "these users will have the permissions below; check them, because any client could have created them:",
+    ...table,
+  ];
 }
 
 function conflictError(conflicting: readonly Administrator[], isEnabled: boolean): UsageError {
@@ -192,10 +195,12 @@ export async function enableUnasked(
   if (isEnabled) return false;
 
   const review = ({ concerns }: AuthPlan): void => {
-    concerns.forEach((line) => progress.onLine(line));
-    if (isNew || concerns.length === 0) return;
+    if (concerns.length === 0) return;
+    ["when authentication is enabled:", ...concerns].forEach((line) => progress.onLine(line));
+    if (isNew) return;
+
     throw new ExternalError(
-      `authentication is still off in ${labelOf(cluster)}: enabling it needs your consent`,
+      `authentication is still off in ${labelOf(cluster)}: enabling it needs your confirmation`,
       {
         remedy: `to review and enable it, run ${quotedCommand("roll")}\nto leave the cluster open, set auth: false`,
       },

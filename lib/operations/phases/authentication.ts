@@ -8,6 +8,7 @@ import { applyAuth, enableUnasked, planAuth, type AuthPlan } from "../auth/authe
 import type { ChangeContext, Phase, PhaseWork } from "./phase";
 
 const NEW_CLUSTER_NOTE = "enable authentication when the members have started";
+const DEPLOY_NOTE = "enable authentication at the end, if it is off";
 const LATER_NOTE = "check authentication at the end, because the users cannot be read yet";
 
 /** Phase of `up` and `roll` that enables or disables etcd authentication, according to `auth` in the definition. */
@@ -35,7 +36,7 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
   if (isNew || isRunByTerraform()) {
     if (!cluster.auth) return NO_WORK;
     const run = withQuorum((client) => enableUnasked(client, cluster, isNew, io));
-    return { ...NO_WORK, notes, enablesAuth: isNew, run };
+    return { ...NO_WORK, notes: isNew ? notes : [DEPLOY_NOTE], enablesAuth: isNew, run };
   }
 
   const plan = clusterState.hasQuorum ? await tryToPlan(machines, clusterState, context) : undefined;

@@ -51,7 +51,7 @@ export const openWatches: Phase = async (survey, context, earlier) => {
     const canRestart = canChangeAll(clusterState) && !obstacleTo(watched, clusterState, survey, context);
     if (canRestart) summary.push(`restart the members with open watches, to end them: ${joinAnd(watched)}`);
   } else if (options.endsWatches === true && enablesAuth) {
-    notes.push("restart any member that gets a watch before authentication is on");
+    notes.push("then restart members with open watches, if any");
   }
 
   const isAnnounced = !TRAITS[cluster.target].asks || summary.length + notes.length > 0;

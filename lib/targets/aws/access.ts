@@ -1,4 +1,12 @@
-import { isOutOfReach, parseEndpoints, secureContextOf, type TlsOptions } from "../../client";
+import { isAuthEnabled } from "../../access/users";
+import {
+  ClusterClient,
+  settle,
+  isOutOfReach,
+  parseEndpoints,
+  secureContextOf,
+  type TlsOptions,
+} from "../../client";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { printWarning } from "../../common/print";
 import { MissingCredentials, readTlsFiles } from "../../project/credentials";
@@ -83,6 +91,19 @@ export class AwsAccess {
       return [{ member: endpoint.label, purpose: "server", certificate } as const];
     });
     return (await Promise.all(served)).flat();
+  }
+
+  /** Whether a member says that authentication is on. */
+  async confirmsAuth(): Promise<boolean> {
+    if (!this.hasResponded) return false;
+
+    const { tls, connectTo, signal } = this.connection;
+    const endpoints = this.outputs.members.map(({ endpoint }) => endpoint);
+    const answer = await ClusterClient.with(
+      { endpoints, tls, connectTo, callTimeoutMs: defaultCallTimeoutMs },
+      (client) => settle(client.hedged(isAuthEnabled, { signal })),
+    );
+    return answer.ok && answer.value.value;
   }
 
   async close(): Promise<void> {

@@ -9,6 +9,7 @@ import { notDeployedError, readRemains } from "../../project/not-deployed";
 import { selectMembers } from "../../project/options";
 import { refuseOutdatedFolder } from "../../project/outdated-pki";
 import { outputsFrom } from "../../project/outputs-file";
+import { AUTH_PENDING_VARIABLE } from "../../terraform/deploy-variables";
 import type { Outputs } from "../../terraform/state";
 import type { Plan } from "../../terraform/terraform";
 import { NO_WORK, type Survey, type SurveyRequest } from "../target";
@@ -45,6 +46,7 @@ export async function surveyStack(
 
   const deployed = await readOutputs(stack);
   if (deployed === undefined) {
+    terraform.setVariable(AUTH_PENDING_VARIABLE, cluster.name);
     if (command === "up") return surveyFirstDeploy(stack, await terraform.plan(planOptions));
     throw notDeployedError(cluster, await readRemains(cluster, stateOf(cluster)));
   }
@@ -62,6 +64,9 @@ export async function surveyStack(
   );
   refuseOutdatedFolder(cluster, served);
 
+  if (cluster.auth === true && !(await access.confirmsAuth())) {
+    terraform.setVariable(AUTH_PENDING_VARIABLE, cluster.name);
+  }
   const args = [...planOptions, ALLOW_REMOVALS];
   const full = await terraform.plan(args);
   const json = await terraform.planJson();

@@ -147,13 +147,18 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
   describe("certificates", () => {
     const pki = (name: string): string => join(life.project.folder, "pki", name);
 
-    test("plan: is empty after the deploy, and does not need private keys unless it uploads them", async () => {
+    test("plan: has only the check that up could not run, and does not need private keys unless it uploads them", async () => {
       await life.define({});
       const checkout = await Checkout.first(life.project, "demo");
       await rename(pki("demo"), pki("right"));
       await checkout.succeeds(await documented("aws.md", /mkdir -p pki .*/));
       await life.project.synth();
-      expect(await life.plan()).toEqual({ isEmpty: true, actions: [], warnings: [], errors: [] });
+      expect(await life.plan()).toEqual({
+        isEmpty: false,
+        actions: [expect.stringContaining("verify_endpoints")],
+        warnings: [],
+        errors: [],
+      });
     });
 
     test("plan: fails if the CA was replaced", async () => {

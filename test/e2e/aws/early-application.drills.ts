@@ -65,6 +65,8 @@ describe("killed first deploy", IN_LAB, () => {
 
   test("cdktf deploy: after its check was killed at a random moment, the advice closes the cluster", async () => {
     const application = await startEarly(bed);
+    // This shell provides `npx cdktf`.
+    await lab.project.shell("true");
     const deploy = bed.driver.start(["/bin/sh", "-c", DEPLOY]);
     const isCheck = ({ pid }: { pid: number }): boolean =>
       readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("\0--post-deploy");
@@ -88,5 +90,23 @@ describe("killed first deploy", IN_LAB, () => {
     await application.next("write denied");
     await expectNoWatch(bed, application);
     await new Terminal(lab).succeeds(DEPLOY);
+  });
+});
+
+describe("killed first up", IN_LAB, () => {
+  useNewLab();
+
+  test("cdktf deploy: does not pass without a change after up has applied the plan, but not authentication", async () => {
+    const application = await startEarly(bed);
+    await bed.interrupt(bed.up, "SIGINT", /Apply complete/);
+    await application.next("wrote", "saw");
+
+    expect(unwrapped(await new Terminal(lab).fails(DEPLOY))).toMatch(
+      /authentication is still off.*`cdktf-etcd roll`/,
+    );
+    await bed.succeeds(["roll", "--yes"]);
+    await application.next("write denied");
+    await expectNoWatch(bed, application);
+    expect(await new Terminal(lab).succeeds(DEPLOY)).toContain("cluster demo on AWS is healthy");
   });
 });

@@ -66,7 +66,7 @@ const BY_DEFAULT: readonly Scenario[] = [
         await bed.etcdctl(line);
 
       const { output } = await bed.succeeds(withoutYes(bed));
-      expect(output).toMatch(/keep their access[^]*intruder +none[^]*enabled authentication/);
+      expect(output).toMatch(/have the permissions below[^]*intruder +none[^]*enabled authentication/);
       expect(await bed.fails("etcdctl --user root:secret get /batch/a".split(" "))).toContain(
         "no password user",
       );
@@ -217,7 +217,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
       // Where the target asks, `during` holds the command at its question.
       const roll = ["roll", "--all", ...(TRAITS[bed.driver.target].asks ? [] : ["--yes"])];
       const output = await bed.during(roll, () => bed.etcdctl("user add intruder:secret"));
-      expect(output).toMatch(/keep their access[^]*intruder +none[^]*enabled authentication/);
+      expect(output).toMatch(/have the permissions below[^]*intruder +none[^]*enabled authentication/);
     },
   },
   {
