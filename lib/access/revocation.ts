@@ -61,12 +61,16 @@ function remainingError(
     return `${accessWords(permission)} on ${rangeWords(permission)}${ofRole}`;
   });
 
+  const commands = commandsToRemove(state, named);
+  const ifFull = "the put records that open watches must end; if it fails, restart all members afterwards";
+
   return new UsageError(
     `nothing was revoked, because ${quoteForShell(state.name)} would keep access through ${joinAnd(causes)}`,
     {
       remedy: [
         "to remove that too, run the following, then grant again what the user still needs:",
-        ...commandsToRemove(state, named).map((command) => `  ${command}`),
+        ...commands.map((command) => `  ${command}`),
+        ...(commands.length > 1 ? [ifFull] : []),
         ...narrowingAdvice(state, named),
       ].join("\n"),
     },
@@ -87,7 +91,7 @@ function narrowingAdvice({ name, ownRole }: UserState, [range, ...others]: reado
 }
 
 /** Returns the command that leaves the mark for open watches, which etcdctl's own changes do not. */
-const markCommand = (): string => etcdctlCommand("put", WATCH_MARK, "must-end");
+export const markCommand = (): string => etcdctlCommand("put", WATCH_MARK, "must-end");
 
 /** Returns the commands after which the user has none of the named access. */
 function commandsToRemove(state: UserState, named: readonly Permission[]): string[] {
@@ -107,12 +111,15 @@ function commandsToRemove(state: UserState, named: readonly Permission[]): strin
   const prefixes = (granted.length > 0 ? granted : ranges).map(
     (range) => `--prefix ${formatPrefix(range.key.toString())}`,
   );
-  const words = [commandFor("grant"), quoteForShell(state.name), ...(revokesAll ? ["--all-keys"] : prefixes)];
-  if (canRead !== canWrite) words.push(canRead ? "--read" : "--write");
+  const options = revokesAll ? ["--all-keys"] : prefixes;
+  if (canRead !== canWrite) options.push(canRead ? "--read" : "--write");
+  options.push("--revoke");
 
+  const name = quoteForShell(state.name);
+  const words = name.startsWith("-") ? [...options, "--", name] : [name, ...options];
   // With the mark, the last command says how to end the open watches.
-  if (canRead && byHand.length > 0) byHand.push(markCommand());
-  return [...new Set(byHand), [...words, "--revoke"].join(" ")];
+  const mark = byHand.length > 0 ? [markCommand()] : [];
+  return [...mark, ...new Set(byHand), [commandFor("grant"), ...words].join(" ")];
 }
 
 /** Widens a revocation to the prefixes of the user's own role that it touches, so that it is not refused again. */

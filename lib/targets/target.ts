@@ -117,6 +117,11 @@ export interface Deployment {
    */
   readonly isNew?: boolean;
   /**
+   * Whether a first run has begun, but no run has seen the members form a quorum, so they have a record without a
+   * member list. Undefined on AWS.
+   */
+  readonly isUnfinished?: boolean;
+  /**
    * Returns the store with the cluster's backups.
    *
    * @throws {ExternalError} on AWS, if the cluster's bucket has not been deployed

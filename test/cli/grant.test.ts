@@ -164,7 +164,7 @@ users with full access: operator and root
       if (line.startsWith("cdktf-etcd etcdctl")) await runInShell([line.replace("cdktf-etcd ", "")]);
       else {
         const { stdout } = await promisify(execFile)("sh", ["-c", `printf '%s\\0' ${line}`]);
-        const result = await cli(...stdout.split("\0").slice(1, -1), ...LONG_TIMEOUT);
+        const result = await cli("grant", ...LONG_TIMEOUT, ...stdout.split("\0").slice(2, -1));
         expect(result.code, result.stderr).toBe(EXIT.ok);
       }
     }
@@ -261,6 +261,19 @@ users with full access: operator and root
       expect((await grant(name)).stderr).toContain("open watches");
     },
   );
+
+  test("--write --revoke: its advice leaves the mark if it takes a role away, even for an odd name", async () => {
+    await asOperator("user add --no-password -- -odd", "user grant-role -- -odd root", `del ${WATCH_MARK}`);
+    const { clientAuthority, operator } = cluster.secrets!;
+    const tls = ["--cacert", clientAuthority.caFile, "--cert", operator.certFile, "--key", operator.keyFile];
+    const connection = ["--endpoints", cluster.endpoints[0]!, ...tls, ...LONG_TIMEOUT];
+    await follow(
+      (await cli("grant", ...connection, "--all-keys", "--write", "--revoke", "--", "-odd")).stderr,
+    );
+    const { stdout, stderr } = await grant();
+    expect(stdout).toMatch(/^-odd +none$/m);
+    expect(stderr).toContain("open watches");
+  });
 
   test("--revoke of a wide prefix also says how to keep a narrower one", async () => {
     await grant("narrow", "--prefix", "/shop*", "--prefix", "/shop/", "--read");

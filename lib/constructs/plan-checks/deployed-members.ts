@@ -53,6 +53,8 @@ const EXISTING = ["pending", "running", "stopping", "stopped"];
 export class DeployedMembers extends Construct {
   /** Terraform address of the data source with the cluster's existing EC2 instances, a map by instance ID. */
   private readonly instances: string;
+  /** Terraform expression for the IDs of the existing network interfaces of all members. */
+  private readonly interfaceIds: string;
   private readonly names: string;
   /** AWS CLI command that turns termination protection off. The instance's ID must be appended. */
   private readonly disableProtection: string;
@@ -100,6 +102,7 @@ export class DeployedMembers extends Construct {
       },
     });
     this.instances = `data.aws_instance.${instances.friendlyUniqueId}`;
+    this.interfaceIds = this.addInterfaceLookup("interfaces", "tag-key", [MEMBER_TAG]);
 
     // Conditions need a block. This one sends no request, and does not depend on resources whose plan may fail.
     new DataAwsPartition(this, "members", {
@@ -115,9 +118,9 @@ export class DeployedMembers extends Construct {
     });
   }
 
-  /** Terraform expression for whether the cluster had no instance at the time of the plan. */
+  /** Terraform expression for whether the plan found no member. A member keeps its interface without an instance. */
   get isEmpty(): string {
-    return `length(${this.instances}) == 0`;
+    return `length(${this.interfaceIds}) == 0`;
   }
 
   /** Makes `terraform plan` fail for a deployed cluster if a tag of an EC2 instance is "known after apply". */
@@ -132,7 +135,7 @@ export class DeployedMembers extends Construct {
     // One unknown value makes all tags unknown, including REPLACES_TAG. Conditions cannot test for unknown values, so
     // this check uses a `count`, which Terraform requires to be known.
     new DataAwsPartition(this, "tags_of_a_running_cluster_must_be_known", {
-      count: Token.asNumber(`\${${this.isEmpty} ? 0 : ${zero}}`),
+      count: Token.asNumber(`\${length(${this.instances}) == 0 ? 0 : ${zero}}`),
     });
   }
 
@@ -159,26 +162,26 @@ export class DeployedMembers extends Construct {
     ];
   }
 
+  /** Returns a Terraform expression for the IDs of the cluster's network interfaces that match a filter. */
+  private addInterfaceLookup(id: string, name: string, values: string[]): string {
+    const filter = [
+      { name: `tag:${CLUSTER_TAG}`, values: [this.cluster.name] },
+      { name, values },
+    ];
+    return `data.aws_network_interfaces.${new DataAwsNetworkInterfaces(this, id, { filter }).friendlyUniqueId}.ids`;
+  }
+
   /**
    * Returns a precondition that fails the Terraform plan if a member was deleted from the definition after its EC2
    * instance was terminated. Such a member still counts toward the quorum, so it must be removed from etcd first.
    */
   private addTerminatedMemberCheck(names: string[]): Precondition {
-    const addLookup = (id: string, name: string, values: string[]): string => {
-      const filter = [
-        { name: `tag:${CLUSTER_TAG}`, values: [this.cluster.name] },
-        { name, values },
-      ];
-      return `data.aws_network_interfaces.${new DataAwsNetworkInterfaces(this, id, { filter }).friendlyUniqueId}.ids`;
-    };
-
     // A member without an instance is found by its network interface.
-    const all = addLookup("interfaces", "tag-key", [MEMBER_TAG]);
-    const defined = addLookup("defined_interfaces", `tag:${MEMBER_TAG}`, names);
+    const defined = this.addInterfaceLookup("defined_interfaces", `tag:${MEMBER_TAG}`, names);
     const interfaces = addExpressionLocal(
       this,
       "count_of_interfaces_to_delete",
-      `length(${all}) - length(${defined})`,
+      `length(${this.interfaceIds}) - length(${defined})`,
     );
 
     const instances = addExpressionLocal(

@@ -86,7 +86,10 @@ export async function planAuth(
 
   const others = users.filter(({ name }) => !managed.includes(name));
   const leaves = isNew ? [] : lockedOut(cluster, names.users, withPassword);
-  const concerns = [...describeLockout(leaves), ...describeOthers(others, withPassword)];
+  const replaced = conflicting.map(
+    ({ name, conflicts }) => `the user ${name} is replaced, because ${joinAnd(conflicts)}`,
+  );
+  const concerns = [...replaced, ...describeLockout(leaves), ...describeOthers(others, withPassword)];
   summary.push("enable authentication");
   if (concerns.length > 0) {
     summary.push("  Patroni and APISIX then need a password, and a certificate without a common name");

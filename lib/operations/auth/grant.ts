@@ -3,7 +3,7 @@ import { applySteps } from "../../access/apply";
 import { compareUser, type AccessStep } from "../../access/compare";
 import { MAX_REVIEWED_USERS, usersWithFullAccess } from "../../access/full-access";
 import { accessTo, type Permission } from "../../access/permissions";
-import { etcdctlCommand, planRevocation, sourcesOf } from "../../access/revocation";
+import { etcdctlCommand, markCommand, planRevocation, sourcesOf } from "../../access/revocation";
 import {
   hasRole,
   holdersOf,
@@ -143,11 +143,11 @@ async function refuseSharedRole(member: MemberClient, role: string): Promise<voi
   const holders = (await holdersOf(member, role)).filter((user) => user !== role);
   if (holders.length === 0) return;
 
-  const commands = holders.map((user) => `\n  ${etcdctlCommand("user revoke-role", user, role)}`);
+  const commands = [markCommand(), ...holders.map((user) => etcdctlCommand("user revoke-role", user, role))];
   throw new UsageError(
     `the role ${role} would also give this access to ${joinAnd(holders.map(quoteForShell))}`,
     {
-      remedy: `use a different name, or first run:${commands.join("")}`,
+      remedy: `use a different name, or first run:\n  ${commands.join("\n  ")}`,
     },
   );
 }

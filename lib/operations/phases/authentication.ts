@@ -17,8 +17,7 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
   if (cluster.auth === undefined || scope === "removals") return NO_WORK;
   if (!cluster.auth && clusterState.listed.length === 0) return NO_WORK;
 
-  // No member list is saved until a run has seen a quorum, so this includes a first run that was interrupted.
-  const isNew = cluster.auth && (deployment.savedMembers ?? clusterState.listed).length === 0;
+  const isNew = cluster.auth && (clusterState.listed.length === 0 || deployment.isUnfinished === true);
   const notes = isNew ? [NEW_CLUSTER_NOTE] : [];
   if (scope === "infrastructure") {
     return { ...NO_WORK, notes, run: ({ outcome }) => void (outcome.pendingAuth = { isNew }) };

@@ -38,7 +38,7 @@ export const openWatches: Phase = async (survey, context, earlier) => {
 
   const enablesAuth = earlier.some((work) => work.enablesAuth);
   const mark = await markIn(clusterState, machines);
-  const isDue = enablesAuth || (mark?.isObsolete === false && cluster.auth !== false);
+  const isDue = enablesAuth || mark?.isObsolete === false;
 
   // Authentication is enabled after the other steps, so their restarts come too early.
   const restarted = enablesAuth ? [] : restartedBy(survey, context);
@@ -47,10 +47,12 @@ export const openWatches: Phase = async (survey, context, earlier) => {
 
   const summary: string[] = [];
   const notes: string[] = [];
-  if (options.endsWatches === true && watched.length > 0) {
+  // If an earlier phase turns authentication off, no watch has to end.
+  const mayRestart = options.endsWatches === true && cluster.auth !== false;
+  if (mayRestart && watched.length > 0) {
     const canRestart = canChangeAll(clusterState) && !obstacleTo(watched, clusterState, survey, context);
     if (canRestart) summary.push(`restart the members with open watches, to end them: ${joinAnd(watched)}`);
-  } else if (options.endsWatches === true && enablesAuth) {
+  } else if (mayRestart && enablesAuth) {
     notes.push("then restart members with open watches, if any");
   }
 

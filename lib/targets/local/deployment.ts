@@ -41,6 +41,7 @@ import { LocalRestoreMachines } from "./restore-machines";
 export class LocalDeployment implements Deployment {
   readonly unreachable = [];
   readonly savedMembers: ClusterState["listed"];
+  readonly isUnfinished: boolean;
   private readonly stateDir: string;
 
   constructor(
@@ -49,7 +50,9 @@ export class LocalDeployment implements Deployment {
     private readonly io: Progress,
   ) {
     this.stateDir = stateDirOf(cluster.name);
-    this.savedMembers = readLocalRecord(this.stateDir)?.members ?? [];
+    const saved = readLocalRecord(this.stateDir)?.members;
+    this.savedMembers = saved ?? [];
+    this.isUnfinished = saved?.length === 0;
   }
 
   get isNew(): boolean {

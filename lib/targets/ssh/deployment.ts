@@ -39,6 +39,7 @@ const FORCING_LINE = `ETCD_FORCE_NEW_CLUSTER from ${MACHINE.envFile}`;
 /** Inspects, changes, restores and removes a cluster on the user's own machines, over open SSH connections. */
 export class SshDeployment implements Deployment {
   readonly savedMembers: ClusterState["listed"];
+  readonly isUnfinished: boolean;
   /**
    * Installs, starts and stops members over SSH. It can install etcd only after {@link preflight} has detected the
    * machines' CPU architectures.
@@ -54,6 +55,7 @@ export class SshDeployment implements Deployment {
     // An interrupted restore has already saved the list with the new machines.
     const isMoving = fleet.record.restore?.phase === "switching" && fleet.former.length > 0;
     this.savedMembers = isMoving ? [] : fleet.record.members;
+    this.isUnfinished = fleet.record.members.length === 0;
   }
 
   get unreachable(): readonly UnreachableMember[] {

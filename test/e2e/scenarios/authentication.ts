@@ -66,7 +66,7 @@ const BY_DEFAULT: readonly Scenario[] = [
         await bed.etcdctl(line);
 
       const { output } = await bed.succeeds(withoutYes(bed));
-      expect(output).toMatch(/have the permissions below[^]*intruder +none[^]*enabled authentication/);
+      expect(output).toMatch(/root is replaced[^]*intruder +none[^]*enabled authentication/);
       expect(await bed.fails("etcdctl --user root:secret get /batch/a".split(" "))).toContain(
         "no password user",
       );
@@ -110,6 +110,9 @@ const BY_DEFAULT: readonly Scenario[] = [
 
       await run(bed, "pki issue --client web");
       expect(await bed.refuses(withoutYes(bed))).toMatch(/will be locked out: web;[^]*cannot ask/);
+      // A local cluster that has lost its record is not new.
+      await bed.shell("rm -f .cdktf-etcd/*/cluster.json");
+      expect(await bed.refuses(withoutYes(bed))).toContain("will be locked out: web;");
       await run(bed, "etcdctl --client web put /web/a 1");
 
       // The advice of `verify` has two ways out.

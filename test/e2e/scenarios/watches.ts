@@ -3,7 +3,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import { expect } from "vitest";
 import { WATCH_MARK } from "../../../lib/access/watch-mark";
+import { TRIGGER_VARIABLE } from "../../../lib/terraform/deploy-variables";
+import { CLI } from "../../support/cli";
 import { Application } from "../../support/load/application";
+import { succeeds } from "../../support/succeeds";
 import type { Testbed } from "../../support/testbed";
 import type { Scenario } from "./scenario";
 
@@ -158,6 +161,19 @@ export const WATCHES: readonly Scenario[] = [
         expect(rotated).toContain(`step ${step} of 3 is done`);
         expect(rotated).not.toContain("to end open watches");
       }
+    },
+  },
+  {
+    title: "watches: a deploy with auth: false leaves authentication on, so it still ends them",
+    on: { local: "drills" },
+    from: { members: ["a"] },
+    async run(bed) {
+      const [application] = await revokeWhileWatching(bed, "reader");
+      await bed.edit({ auth: false });
+      await succeeds(
+        bed.driver.start(["env", `${TRIGGER_VARIABLE}="deploy"`, process.execPath, ...CLI, "up"]).result,
+      );
+      await expectNoWatch(bed, application);
     },
   },
   {
