@@ -74,7 +74,7 @@ export async function grantAccess(
       remedy: "use --password-file FILE, or - for standard input",
     });
   }
-  if (state.ownRole !== undefined && !isRoot) await refuseSharedRole(member, name);
+  if (state.ownRole !== undefined && !isRoot) await refuseSharedRole(member, name, names.isAuthEnabled);
   if (state.exists) await checkPassword(member, state, names.isAuthEnabled, request, progress);
 
   const permissions = request.permissions.map((permission) => {
@@ -138,12 +138,13 @@ export async function revokeAccess(
 }
 
 /** Throws if other users hold a user's own role, because they would get its new permissions too. */
-async function refuseSharedRole(member: MemberClient, role: string): Promise<void> {
+async function refuseSharedRole(member: MemberClient, role: string, isAuthEnabled: boolean): Promise<void> {
   // Any client could have given itself the role while authentication was off.
   const holders = (await holdersOf(member, role)).filter((user) => user !== role);
   if (holders.length === 0) return;
 
-  const commands = [markCommand(), ...holders.map((user) => etcdctlCommand("user revoke-role", user, role))];
+  const commands = holders.map((user) => etcdctlCommand("user revoke-role", user, role));
+  if (isAuthEnabled) commands.unshift(markCommand());
   throw new UsageError(
     `the role ${role} would also give this access to ${joinAnd(holders.map(quoteForShell))}`,
     {

@@ -55,7 +55,8 @@ export class SshDeployment implements Deployment {
     // An interrupted restore has already saved the list with the new machines.
     const isMoving = fleet.record.restore?.phase === "switching" && fleet.former.length > 0;
     this.savedMembers = isMoving ? [] : fleet.record.members;
-    this.isUnfinished = fleet.record.members.length === 0;
+    // An invalid record has no machines either.
+    this.isUnfinished = fleet.record.members.length === 0 && fleet.record.machines.length > 0;
   }
 
   get unreachable(): readonly UnreachableMember[] {
