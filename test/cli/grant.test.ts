@@ -263,10 +263,11 @@ users with full access: operator and root
   );
 
   test("--write --revoke: its advice leaves the mark if it takes a role away, even for an odd name", async () => {
-    await asOperator("user add --no-password -- -odd", "user grant-role -- -odd root", `del ${WATCH_MARK}`);
+    await asOperator(`del ${WATCH_MARK}`);
     const { clientAuthority, operator } = cluster.secrets!;
     const tls = ["--cacert", clientAuthority.caFile, "--cert", operator.certFile, "--key", operator.keyFile];
     const connection = ["--endpoints", cluster.endpoints[0]!, ...tls, ...LONG_TIMEOUT];
+    await cli("grant", ...connection, "--root", "--", "-odd");
     await follow(
       (await cli("grant", ...connection, "--all-keys", "--write", "--revoke", "--", "-odd")).stderr,
     );

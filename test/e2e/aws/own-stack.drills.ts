@@ -97,17 +97,23 @@ describe("own stack", IN_LAB, () => {
     await writeApp();
   }, STEP_MS);
 
-  test("cdktf deploy: finishes a first deploy whose check has failed, and enables authentication", async () => {
+  test("cdktf deploy: after a failed first check, names roll, which enables authentication", async () => {
     await run(`npx cdktf synth && npx cdktf-etcd pki init --stack ${FOLDER}`);
     await run("mv pki/demo/clients/operator.key .");
     expect((await shell(DEPLOY)).output).toContain("only the check is missing");
     await run("mv operator.key pki/demo/clients");
-    // This writes keys, so only the exception for `grantClient` lets the cluster count as unused.
     const isOpen = async () => (await shell(cli("verify --wait"))).output;
     await expect.poll(isOpen, WAIT).toContain("authentication is not enabled");
 
+    const refused = await shell(DEPLOY);
+    expect(refused).toMatchObject({
+      code: 1,
+      output: expect.stringContaining("will be locked out: checkout"),
+    });
+    const rolled = await run(`${printed(/npx cdktf-etcd roll --stack [\w./=]+/, refused.output)} --yes`);
+    expect(rolled.output).toContain("enabled authentication");
+
     const deployed = await run(DEPLOY);
-    expect(deployed.output).toContain("enabled authentication");
     expect(lastScreen(deployed.output)).toContain("cluster demo on AWS is healthy");
     await run(printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed.output));
   });
