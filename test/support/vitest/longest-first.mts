@@ -13,6 +13,7 @@ const LONGEST = [
   "test/e2e/aws/scenarios",
   "test/e2e/aws/own-stack",
   "test/e2e/aws/client-keys",
+  "test/e2e/aws/early-application",
   "test/e2e/aws/lost-zone",
   "test/e2e/aws/session-manager",
   "test/e2e/aws/upgrades",
