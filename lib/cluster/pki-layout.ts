@@ -88,7 +88,8 @@ export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
 }
 
 /** Returns the line that identifies a deployment on AWS: `REGION STACK`, or only `REGION` if the stack is unknown. */
-export function deploymentOf({ aws, stackName }: AwsCluster): string {
+export function deploymentOf(cluster: AwsCluster): string {
+  const { aws, stackName } = cluster;
   return stackName === undefined ? aws.region : `${aws.region} ${stackName}`;
 }
 

@@ -127,7 +127,7 @@ test(
     await expect.poll(() => take("--without-quorum"), WAIT).toContain("saved no-quorum_");
     const [salvaged = ""] = /no-quorum_\S+/.exec(await project.run("backup")) ?? [];
 
-    await cli.define({ members: 1 });
+    await cli.define({ members: 1, auth: "keep" });
     const first = await vi.waitFor(() => project.restore(`--from ${salvaged} --call-timeout 2s`), {
       timeout: LONG_MS / 2,
     });

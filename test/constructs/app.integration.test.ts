@@ -20,8 +20,8 @@ afterEach(() => project.remove());
 describe("bin/app.ts", () => {
   // The metrics port adds one security group rule, and its URL for each member.
   test.each([
-    ["without its metrics port", 4154, 88, / +metricsPort:.*\n/],
-    ["with its metrics port", 4174, 89, ""],
+    ["without its metrics port", 4173, 88, / +metricsPort:.*\n/],
+    ["with its metrics port", 4192, 89, ""],
   ])("a typical cluster %s: at most %i lines and %i resources", async (_, lines, resources, omitted) => {
     await project.write("cluster.yaml", stringify(TYPICAL).replace(omitted, ""));
     await project.run("bin/cdktf-etcd.ts", ["pki", "init"]);

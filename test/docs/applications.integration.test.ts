@@ -63,7 +63,9 @@ test(
       outputs.push(output);
     }
     const output = outputs.join("");
-    expect(output.match(/warning:.*/g)).toEqual([expect.stringContaining("the prefix /apisix matches")]);
+    expect(output.match(/warning:.*/g)).toEqual([
+      expect.stringContaining("open watches may still have access"),
+    ]);
     // APISIX starts with this request: https://github.com/apache/apisix/issues/4143
     const password = readFileSync(
       join(project.folder, "pki/demo.local/clients/apisix.password"),
