@@ -215,7 +215,7 @@ describe("restore: a backup without authentication", { timeout: LONG_MS }, () =>
   });
 
   test("stopped members keep it on, unless the definition has auth: false", async () => {
-    const { project, backup } = await withOpenBackup();
+    const { project, backup } = await withOpenBackup("keep");
     await project.run("down");
     const failure = await project.run("restore --yes", 4);
     expect(failure).toContain("the stopped members have authentication");

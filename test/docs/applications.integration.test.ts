@@ -56,16 +56,15 @@ test(
 
     expect(blocks.length).toBeGreaterThan(3);
     const outputs: string[] = [];
-    for (const block of steps) {
+    const removal = steps.find((block) => block.includes("user delete my-app"));
+    for (const block of steps.filter((one) => one !== removal)) {
       const { code, output } = await project.shell(`set -e\n${block}`);
       expect(code, `${block}\n${output}`).toBe(EXIT.ok);
       expect(output).not.toMatch(STACK);
       outputs.push(output);
     }
     const output = outputs.join("");
-    expect(output.match(/warning:.*/g)).toEqual([
-      expect.stringContaining("open watches may still have access"),
-    ]);
+    expect(output).not.toContain("warning:");
     // APISIX starts with this request: https://github.com/apache/apisix/issues/4143
     const password = readFileSync(
       join(project.folder, "pki/demo.local/clients/apisix.password"),
@@ -106,6 +105,11 @@ test(
     expect(await project.run(["grant"])).toMatchObject({ code: EXIT.ok });
 
     await expectWatchToResume(project);
+
+    const removed = await project.shell(`set -e\n${removal}`);
+    expect(removed.code, removed.output).toBe(EXIT.ok);
+    expect(removed.output).toContain("to end open watches");
+    expect((await project.run(read)).output).toContain("permission denied");
   },
   HANG_MS,
 );
