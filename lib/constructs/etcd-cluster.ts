@@ -142,8 +142,9 @@ export class EtcdCluster extends Construct {
 
     // The check at the end of the deploy and the commands find the cluster through its outputs.
     this.outputs = this.collectOutputs(network);
-    if (cluster.postDeployCheck)
+    if (cluster.postDeployCheck) {
       this.check = addPostDeployCheck(this, cluster, this.outputs, deployed.isEmpty);
+    }
     const clusterOutput = addOutputs(this, cluster, this.outputs);
     // Commands with `--stack` have no cluster.yaml, so they read the definition from the stack's folder.
     writeDefinition(this, clusterOutput, this.clientNames);
