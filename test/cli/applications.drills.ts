@@ -80,7 +80,7 @@ describe("with auth: true", () => {
     expect(parse(full.stdout)).toMatchObject({
       etcd3: { hosts: [`127.0.0.1:${project.firstPort}`], protocol: "https", username: "patroni", password },
     });
-    await run("grant patroni --prefix /service/db/ --write --revoke");
+    expect(await fails("grant patroni --prefix /service/db/ --write --revoke")).toContain("role is changed");
     await follow((await run(PATRONI)).stderr.replace("/SCOPE/", "/db/"));
     expect((await run(PATRONI)).stderr).toBe("");
   });
@@ -161,7 +161,7 @@ describe("with auth: true", () => {
     expect((await run("connect --client web --output patroni")).stderr).toContain(
       "needs a user with a password",
     );
-    await run("grant patroni --prefix /service/db/ --write --revoke");
+    expect(await fails("grant patroni --prefix /service/db/ --write --revoke")).toContain("role is changed");
     await follow((await run(PATRONI)).stderr.replace("/SCOPE/", "/db/"));
     await run("etcdctl user add app:planted");
     await run("etcdctl user grant-role app web");

@@ -110,7 +110,7 @@ describe("own stack", IN_LAB, () => {
       code: 1,
       output: expect.stringContaining("will be locked out: checkout"),
     });
-    const rolled = await run(`${printed(/npx cdktf-etcd roll --stack [\w./=]+/, refused.output)} --yes`);
+    const rolled = await run(`${printed(/npx cdktf-etcd roll --stack [^`]+/, refused.output)} --yes`);
     expect(rolled.output).toContain("enabled authentication");
 
     const deployed = await run(DEPLOY);
