@@ -80,7 +80,7 @@ describe("with auth: true", () => {
     expect(parse(full.stdout)).toMatchObject({
       etcd3: { hosts: [`127.0.0.1:${project.firstPort}`], protocol: "https", username: "patroni", password },
     });
-    expect(await fails("grant patroni --prefix /service/db/ --write --revoke")).toContain("role is changed");
+    await run("grant patroni --prefix /service/db/ --write --revoke");
     await follow((await run(PATRONI)).stderr.replace("/SCOPE/", "/db/"));
     expect((await run(PATRONI)).stderr).toBe("");
   });
