@@ -9,7 +9,7 @@ import { CANCEL_DOWNGRADE, prepareDowngrade } from "./downgrade";
 import { untilHealthy, type HealthOptions } from "./health";
 import { moveLeader } from "./leadership";
 import { updateUsers, type MemberUsers } from "./member-users";
-import { addLearner, decimal, send, type EtcdRequest, type NewMember } from "./membership";
+import { addLearner, decimal, send, untilAccepted, type EtcdRequest, type NewMember } from "./membership";
 import { membersWithWatches } from "./open-watches";
 import { promote } from "./promotion";
 
@@ -46,7 +46,7 @@ export interface EtcdApi {
   updateUsers(via: Via, users: MemberUsers): Promise<void>;
   /** Reads the mark for open watches; undefined if there is none. Rejects with an `EndpointProblem` on failure. */
   readWatchMark(via: Via): Promise<WatchMark | undefined>;
-  /** Deletes the mark if it is unchanged. Rejects with an `EndpointProblem` on failure. */
+  /** Deletes the mark if it is unchanged. */
   deleteWatchMark(via: Via, mark: WatchMark): Promise<void>;
   /** Returns the names of the members that may have an open watch. */
   membersWithWatches(members: Via): Promise<string[]>;
@@ -97,7 +97,10 @@ export function etcdApi(credentials: () => Credentials, { signal, onLine }: Prog
       withClient(via, async (client) => (await client.hedged(readWatchMark, { signal })).value),
     deleteWatchMark: (via, mark) =>
       withClient(via, async (client) => {
-        await client.hedged((member) => deleteWatchMark(member, mark), { signal });
+        // The members may be electing a leader after a restart, and a mark that stays would cost another one.
+        await untilAccepted({ purpose: "delete the mark for open watches" }, signal, () =>
+          client.hedged((member) => deleteWatchMark(member, mark), { signal }),
+        );
       }),
     membersWithWatches: async (members) => {
       // A member publishes its URL before it serves clients.

@@ -114,7 +114,13 @@ async function endWatches(
     }
     await restart(names, survey, state, context);
   }
-  await settle(machines.etcd.deleteWatchMark(votersOf(now.listed), mark));
+
+  try {
+    await machines.etcd.deleteWatchMark(votersOf(now.listed), mark);
+  } catch (error) {
+    if (!(error instanceof ExternalError)) throw error;
+    context.io.onLine(`warning: ${error.message}`);
+  }
 }
 
 /** Returns why a restart of these members would be refused, and what to do; undefined if it would not. */

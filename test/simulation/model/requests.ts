@@ -294,10 +294,9 @@ export class ModelEtcdApi implements EtcdApi {
     return this.run.read("read the mark", () => ({ revision: String(revision), isObsolete: false }));
   }
 
-  deleteWatchMark(_: Via, { revision }: WatchMark): Promise<void> {
-    return this.run.change("delete the mark", () => {
-      const cluster = this.network.current!;
-      if (!this.network.isServing(cluster) || String(cluster.watchMark) !== revision) return;
+  deleteWatchMark(via: Via, { revision }: WatchMark): Promise<void> {
+    return this.untilAccepted("delete the mark", via, (cluster) => {
+      if (String(cluster.watchMark) !== revision) return;
       cluster.watchMark = undefined;
 
       const open = cluster.voters.find((voter) => this.network.processOf(voter)?.hasOldWatch);
