@@ -2,8 +2,8 @@
 
 AWS: an instance is `stopped` or `terminated` only after it has shut down, and Terraform waits for that state.
 https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-lifecycle.html
-moto: changes the state at once. So while a hypervisor follows the changes, Terraform gets the response only when the
-machine is off.
+moto: changes the state at once. So while a hypervisor follows the changes, Terraform and the AWS CLI get the response
+only when the machine is off.
 """
 
 import io
@@ -16,6 +16,8 @@ from werkzeug import Request, Response
 
 READING = ("Assume", "Describe", "Get", "List")
 STOPPING = ("StopInstances", "TerminateInstances")
+# The tests' own requests share their connection with the hypervisor, and would block it.
+WAITING_CLIENTS = ("terraform-provider-aws", "aws-cli/")
 
 progress = threading.Condition()
 changes = {"requested": 0, "applied": math.inf}
@@ -38,8 +40,8 @@ def waiting_for_shutdowns(application):
         if action and not action.startswith(READING):
             with progress:
                 number = changes["requested"] = changes["requested"] + 1
-                # The tests' own requests share their connection with the hypervisor, and would block it.
-                if action in STOPPING and "terraform-provider-aws" in environ.get("HTTP_USER_AGENT", ""):
+                user_agent = environ.get("HTTP_USER_AGENT", "")
+                if action in STOPPING and any(client in user_agent for client in WAITING_CLIENTS):
                     progress.wait_for(lambda: changes["applied"] >= number)
         return response
 
