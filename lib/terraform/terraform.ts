@@ -4,20 +4,18 @@ import { closeSync, existsSync, openSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { ExternalError } from "../common/errors";
-import { counted, joinAnd } from "../common/messages";
 import { runProgram } from "../common/run-program";
 import { Configuration } from "./configuration";
 import { failureAdvice } from "./failure-advice";
 import {
-  NOT_RUNNING,
   parseMessage,
   plannedChange,
   type TerraformDiagnostic,
-  type Message,
   type PlanJson,
   type PlannedChange,
 } from "./json-output";
 import { LineReader } from "./line-reader";
+import { errorTexts, MessageFormatter, protectedResources } from "./messages";
 import { parseOutputJson } from "./state";
 import { readStepError, stepEnvironment } from "./step-error";
 import { terraformBinary } from "./terraform-binary";
@@ -34,33 +32,6 @@ const LONG_SILENCE_MS = 2000;
 
 /** How often Terraform's log file is polled for new lines to print. */
 const OUTPUT_INTERVAL_MS = 50;
-
-/** The time after which creating an EC2 instance is reported as slow. Most start within half a minute. */
-const SLOW_INSTANCE_MS = 40_000;
-
-/**
- * Terraform errors that are not printed, because they do not name a cause. They only say that a provisioner failed (it
- * prints its own error), or that Terraform was interrupted.
- */
-const WITHOUT_REASON = ["local-exec provisioner error", "execution halted"];
-
-/**
- * Terraform's error for a plan that would destroy a resource with `prevent_destroy`. It appears once per resource, so
- * these errors are merged into one message.
- */
-const PROTECTED = "Instance cannot be destroyed";
-
-/** The summaries of Terraform warnings that are expected, and therefore hidden from the user. */
-const SUPPRESSED_WARNINGS = [
-  // The check blocks warn about members that need an update, which cdktf-etcd reports itself.
-  "Check block assertion failed",
-  "Check block assertion known after apply",
-  // cdktf-etcd uses `-target` on purpose.
-  "Resource targeting is in effect",
-  "Applied changes may be incomplete",
-  // Version 5 of the AWS provider does not have the successor of the block `network_interface`.
-  "Argument is deprecated",
-];
 
 interface TerraformOptions {
   /** Folder of the synthesized configuration. */
@@ -90,8 +61,7 @@ export interface Plan {
 /** Runs Terraform or OpenTofu for a synthesized stack. */
 export class Terraform {
   private readonly binary = terraformBinary();
-  /** The messages printed so far, kept to suppress duplicates such as a `plan` warning that `apply` repeats. */
-  private readonly reported = new Set<string>();
+  private readonly formatter: MessageFormatter;
   private readonly runFolder: string;
   private readonly planFile: string;
   private planned: readonly PlannedChange[] = [];
@@ -99,6 +69,7 @@ export class Terraform {
   private variables: NodeJS.ProcessEnv = {};
 
   constructor(private readonly options: TerraformOptions) {
+    this.formatter = new MessageFormatter(options.verbose === true);
     this.runFolder = resolve(options.runFolder ?? options.folder);
     this.planFile = join(this.runFolder, "plan");
   }
@@ -258,7 +229,7 @@ export class Terraform {
       changes.push(...plannedChange(message));
       if (message.type === "apply_complete") pending.delete(message.hook?.resource?.addr ?? "");
       if (signal.aborted && pending.size === 0) cancel();
-      this.linesOf(message).map(stripVTControlCharacters).forEach(onLine);
+      this.formatter.linesOf(message).map(stripVTControlCharacters).forEach(onLine);
     };
 
     const lines = new LineReader(outputFile, accept);
@@ -293,63 +264,6 @@ export class Terraform {
     return child;
   }
 
-  private linesOf({ type, hook, diagnostic, "@message": text = "" }: Message): readonly string[] {
-    const isVerbose = this.options.verbose === true;
-    switch (type) {
-      case "provision_progress":
-        if (hook?.output === undefined || /^Executing: \[/.test(hook.output)) return [];
-        return [hook.output.trimEnd()];
-      case "apply_complete":
-      case "apply_progress": {
-        // Our own steps print their results themselves.
-        const isOwnStep = hook?.resource?.resource_type === "terraform_data";
-        const isDataSource = type === "apply_complete" && hook?.action === "read";
-        if ((isOwnStep || isDataSource) && !isVerbose) return [];
-        return [`  ${text}`, ...this.slowInstanceHint(hook)];
-      }
-      case "diagnostic":
-        return diagnostic === undefined ? [] : this.report(diagnostic);
-      default:
-        return isVerbose ? [text] : [];
-    }
-  }
-
-  /**
-   * Returns a one-time hint that AWS may lack capacity, if creating an EC2 instance is slow. The hint is needed because
-   * the AWS provider retries capacity errors silently.
-   */
-  private slowInstanceHint({
-    action,
-    resource,
-    elapsed_seconds: elapsedSeconds = 0,
-  }: Message["hook"] = {}): readonly string[] {
-    const isSlow = elapsedSeconds * 1000 >= SLOW_INSTANCE_MS;
-    if (!isSlow || action !== "create" || resource?.resource_type !== "aws_instance") return [];
-    return this.once(
-      "  AWS may have no capacity for this instance type in the availability zone at the moment. Retrying for up to two minutes.",
-    );
-  }
-
-  private report({ severity, summary, detail, address }: TerraformDiagnostic): readonly string[] {
-    if (detail?.includes(NOT_RUNNING) === true && severity === "warning") {
-      return this.once(`warning: ${detail.replaceAll("\n\n", "\n")}`);
-    }
-    if ([...WITHOUT_REASON, ...SUPPRESSED_WARNINGS, PROTECTED].includes(summary)) return [];
-
-    const label = severity === "error" ? "Error" : "Warning";
-    const place = address === undefined || address === "" ? "" : ` (${address})`;
-    const details = (detail ?? "").split("\n").map((line) => `  ${line}`.trimEnd());
-    return this.once(`${label}: ${summary}${place}`, ...details.filter((line) => line !== ""));
-  }
-
-  /** Suppresses duplicate messages: returns `lines` if they are new, or an empty list if they were seen before. */
-  private once(...lines: readonly string[]): readonly string[] {
-    const key = lines.join("\n");
-    if (this.reported.has(key)) return [];
-    this.reported.add(key);
-    return lines;
-  }
-
   private failure(
     command: string,
     { errors, plain }: Pick<Result, "errors" | "plain">,
@@ -361,10 +275,7 @@ export class Terraform {
       plain.slice(Math.max(0, begin)).forEach(this.options.onLine);
     }
 
-    const messages = errors
-      .filter(({ summary }) => !WITHOUT_REASON.includes(summary))
-      .map(({ summary, detail = "", address = "" }) => `${summary} ${detail} ${address}`);
-    const advice = failureAdvice((isReported ? messages : plain).join("\n"));
+    const advice = failureAdvice((isReported ? errorTexts(errors) : plain).join("\n"));
 
     // Terraform finishes other resources after an error, so the error may have scrolled away.
     const reasons = [stepError, protectedResources(errors)].filter((reason) => reason !== undefined);
@@ -387,15 +298,6 @@ function countsOf(changes: readonly PlannedChange[]): [add: number, change: numb
   const count = (...actions: readonly string[]): number =>
     changes.filter(({ action }) => actions.includes(action)).length;
   return [count("create", "replace"), count("update"), count("delete", "replace")];
-}
-
-function protectedResources(errors: readonly TerraformDiagnostic[]): string | undefined {
-  const names = errors
-    .filter(({ summary }) => summary === PROTECTED)
-    .map(({ detail = "" }) => /^Resource (\S+)/.exec(detail)?.[1] ?? "a resource");
-  if (names.length === 0) return undefined;
-  const shown = names.length <= 3 ? names : [...names.slice(0, 2), counted(names.length - 2, "other")];
-  return `it would destroy ${joinAnd(shown)}`;
 }
 
 function throwIfInterrupted(signal: AbortSignal, [command = ""]: readonly string[]): void {

@@ -1,4 +1,4 @@
-/** Which part of the user's own stack our commands apply. */
+/** Limits a plan of the user's own stack to the changes that our commands may apply. */
 import { UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import { isPartOf, type Configuration } from "../../terraform/configuration";
