@@ -89,9 +89,21 @@ describe("services register", { timeout: SLOW_MS }, () => {
     ctrlC(registering);
     const { code, stdout, stderr } = await registering.result;
     expect({ code, stdout }).toEqual({ code: 0, stdout: "" });
-    expect(stderr).toMatch(
-      /^registered as \/micro\/login\/a\nregistration interrupted: .*lease.*; retrying\nregistered again as \/micro\/login\/a\nregistration removed\n$/,
-    );
+    const expectedLog = (...problems: string[]): string =>
+      [
+        "registered as /micro/login/a",
+        ...problems.map((problem) => `${problem}; retrying`),
+        "registered again as /micro/login/a",
+        "registration removed\n",
+      ].join("\n");
+    expect(stderr).toBeOneOf([
+      expectedLog("registration interrupted: its lease had expired or was revoked"),
+      // The revocation can arrive between a renewal and the read of the key.
+      expectedLog(
+        "registration interrupted: its key was deleted",
+        "not registered: lease not found: it has expired or was revoked",
+      ),
+    ]);
     expect(await keys("login")).toEqual([]);
   });
 
