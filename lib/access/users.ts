@@ -44,6 +44,15 @@ export async function isAuthEnabled(member: MemberClient): Promise<boolean> {
 }
 
 /**
+ * Reads the counter that etcd raises with each change of a user or role. Only call this for a cluster that cdktf-etcd
+ * has deployed, whose members run 3.5 or later: see {@link isAuthEnabled}.
+ */
+export async function readAuthRevision(member: MemberClient): Promise<number> {
+  const { authRevision } = await member.call(({ auth }, call) => auth.authStatus(call));
+  return Number(authRevision);
+}
+
+/**
  * Returns those of the existing users in `names` that have a password. Authentication must be enabled, because etcd
  * reveals the answer only in the error of a login attempt.
  */

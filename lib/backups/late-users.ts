@@ -1,4 +1,5 @@
 /** Keeps a restore from losing a change of the users that its plan has missed, such as a revocation. */
+import { readAuthRevision } from "../access/users";
 import { untilAccepted } from "../changes/membership";
 import { ExternalError } from "../common/errors";
 import type { AccessPlan } from "./access";
@@ -6,20 +7,15 @@ import type { Restore, StoppedMember } from "./backup";
 import type { BackupContext } from "./take";
 import { saveFinalState, type UndoContext } from "./undo";
 
-function readAuthRevision({ withClient, signal }: BackupContext): Promise<number> {
-  return withClient((client) =>
-    untilAccepted({ purpose: "check the users" }, signal, async () => {
-      const { value } = await client.hedged(
-        (member) => member.call(({ auth }, call) => auth.authStatus(call)),
-        { signal },
-      );
-      return Number(value.authRevision);
-    }),
+async function presentAuthRevision({ withClient, signal }: BackupContext): Promise<number> {
+  const { value } = await withClient((client) =>
+    untilAccepted({ purpose: "check the users" }, signal, () => client.hedged(readAuthRevision, { signal })),
   );
+  return value;
 }
 
 /** The etcd operations of these checks, grouped so that simulation tests can replace them. */
-export const ACCESS_IO = { readAuthRevision };
+export const ACCESS_IO = { readAuthRevision: presentAuthRevision };
 type Context = UndoContext & { readonly io: typeof ACCESS_IO };
 
 /**

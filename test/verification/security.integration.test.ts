@@ -39,8 +39,8 @@ test("AuthStatus: only known places send it, because it crashes etcd 3.4", () =>
           ?.map(() => file) ?? [],
     );
   expect(senders.toSorted()).toEqual([
-    // A restore only asks members that cdktf-etcd has deployed, which run 3.5 or later.
-    "lib/backups/late-users.ts",
+    // Only `up`, `roll` and `restore` use this one. Their members run 3.5 or later.
+    "lib/access/users.ts",
     // etcd-3.4.drills.ts covers this one.
     "lib/verification/checks/authentication.ts",
   ]);

@@ -19,7 +19,7 @@ import { clientLeaf } from "../../pki/inventory";
 import type { LeafPlan } from "../../pki/plan";
 import { definitionOf } from "../../project/definition-file";
 import { passwordCommands, passwordFileOf } from "./grant-commands";
-import { findPasswords } from "./passwords";
+import { PasswordFinder } from "./passwords";
 
 export interface ApplicationConfiguration extends ClientConfiguration {
   /** The key prefixes that the application's user can read and write. @default - unknown */
@@ -145,14 +145,14 @@ function readUser(
   return withMembers(options, signal, async (client) => {
     const { member, value: names } = await client.hedged(readNames, { signal });
     const { exists, roles } = await readUserState(member, names, name);
-    const progress = { signal, onLine: printNotice };
+    const passwords = new PasswordFinder({ signal, onLine: printNotice });
 
     return {
       name,
       isAuthEnabled: names.isAuthEnabled,
       exists,
       isRoot: roles.some((role) => role.name === ROOT),
-      lacksPassword: isPatroni && exists && (await findPasswords(member, [name], progress)).length === 0,
+      lacksPassword: isPatroni && exists && (await passwords.find(member, [name])).length === 0,
       prefixes: roles
         .flatMap(({ permissions }) => permissions)
         .filter(({ canRead, canWrite }) => canRead && canWrite)

@@ -16,7 +16,7 @@ import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
 import { applicationLeaves } from "../../pki/inventory";
 import { planPki, type LeafPlan } from "../../pki/plan";
-import { findPasswords } from "./passwords";
+import { PasswordFinder } from "./passwords";
 
 /**
  * Returns the client certificates of applications that could not log in with etcd authentication enabled, because they
@@ -51,6 +51,8 @@ export interface AuthRequest {
   readonly isNew: boolean;
   /** Checks the latest plan before it is applied, and throws to stop it. */
   readonly review: (plan: AuthPlan) => Promise<void> | void;
+  /** The finder of an earlier plan, which saves a second download of the database. @default - a new one */
+  readonly passwords?: PasswordFinder;
 }
 
 /**
@@ -62,7 +64,7 @@ export interface AuthRequest {
 export async function planAuth(
   client: ClusterClient,
   cluster: Cluster,
-  isNew: boolean,
+  { isNew, passwords }: Required<Omit<AuthRequest, "review">>,
   progress: Progress,
 ): Promise<AuthPlan> {
   const { member, value: names } = await client.hedged(readNames, progress);
@@ -72,7 +74,7 @@ export async function planAuth(
   const managed = managedUsers(cluster);
   const selected = names.users.filter((name) => enables || managed.includes(name));
   const users = await readUsers(member, selected);
-  const withPassword = await findPasswords(member, selected, progress);
+  const withPassword = await passwords.find(member, selected);
 
   const compared = compareAdministrators(managed, users, withPassword);
   const conflicting = compared.filter(({ conflicts }) => conflicts.length > 0);
@@ -155,12 +157,13 @@ function conflictError(conflicting: readonly Administrator[], isEnabled: boolean
 export function applyAuth(
   client: ClusterClient,
   cluster: Cluster,
-  { isNew, review }: AuthRequest,
+  request: AuthRequest,
   progress: Progress,
 ): Promise<boolean> {
+  const { isNew, review, passwords = new PasswordFinder(progress) } = request;
   const verb = cluster.auth === true ? "enable" : "disable";
   return untilAccepted({ purpose: `${verb} authentication` }, progress.signal, async () => {
-    const plan = await planAuth(client, cluster, isNew, progress);
+    const plan = await planAuth(client, cluster, { isNew, passwords }, progress);
     await review(plan);
 
     const { member, administrators, switches } = plan;
@@ -175,7 +178,7 @@ export function applyAuth(
     await (verb === "enable" ? enableAuth(member, progress) : disableAuth(member));
     progress.onLine(`${verb}d authentication`);
     // Until now, any client could replace our users.
-    if (verb === "enable") await planAuth(client, cluster, false, progress);
+    if (verb === "enable") await planAuth(client, cluster, { isNew: false, passwords }, progress);
     return true;
   });
 }

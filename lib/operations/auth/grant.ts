@@ -166,8 +166,8 @@ async function checkPassword(
   { name, password, isRoot }: GrantRequest,
   progress: Progress,
 ): Promise<void> {
-  const { findPasswords } = await import("./passwords.js");
-  const hasPassword = (await findPasswords(member, [name], progress)).length > 0;
+  const { PasswordFinder } = await import("./passwords.js");
+  const hasPassword = (await new PasswordFinder(progress).find(member, [name])).length > 0;
   const remedy = `to replace the user, run \`${etcdctlCommand("user delete", name)}\`, then this command again`;
   if (!hasPassword && password !== undefined) {
     throw new UsageError(`the user ${name} was created without a password, and etcd cannot add one`, {

@@ -5,6 +5,7 @@ import { applyQuestion } from "../../project/io";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
 import { applyAuth, enableUnasked, planAuth, type AuthPlan } from "../auth/authentication";
+import { PasswordFinder } from "../auth/passwords";
 import type { ChangeContext, Phase, PhaseWork } from "./phase";
 
 const NEW_CLUSTER_NOTE = "enable authentication when the members have started";
@@ -38,13 +39,16 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
     return { ...NO_WORK, notes: isNew ? notes : [DEPLOY_NOTE], enablesAuth: isNew, run };
   }
 
-  const plan = clusterState.hasQuorum ? await tryToPlan(machines, clusterState, context) : undefined;
+  const passwords = new PasswordFinder(io);
+  const plan = clusterState.hasQuorum
+    ? await tryToPlan(machines, clusterState, passwords, context)
+    : undefined;
   // Members that do not respond must not prevent the steps that repair them.
   if (plan === undefined) {
     return {
       ...NO_WORK,
       notes: [LATER_NOTE],
-      run: withQuorum((client) => applyAsShown([], client, context)),
+      run: withQuorum((client) => applyAsShown([], client, passwords, context)),
     };
   }
 
@@ -54,17 +58,20 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
     summary,
     needsConsent: plan.concerns.length > 0,
     enablesAuth: plan.switches && cluster.auth,
-    run: withQuorum(async (client) => summary.length > 0 && applyAsShown(summary, client, context)),
+    run: withQuorum(
+      async (client) => summary.length > 0 && applyAsShown(summary, client, passwords, context),
+    ),
   };
 };
 
 async function tryToPlan(
   { etcd }: Machines,
   { listed }: ClusterState,
+  passwords: PasswordFinder,
   { cluster, io }: ChangeContext,
 ): Promise<AuthPlan | undefined> {
   const plan = await settle(
-    etcd.withClient(votersOf(listed), (client) => planAuth(client, cluster, false, io)),
+    etcd.withClient(votersOf(listed), (client) => planAuth(client, cluster, { isNew: false, passwords }, io)),
   );
   return plan.ok ? plan.value : undefined;
 }
@@ -77,6 +84,7 @@ async function tryToPlan(
 function applyAsShown(
   agreed: readonly string[],
   client: ClusterClient,
+  passwords: PasswordFinder,
   { cluster, io }: ChangeContext,
 ): Promise<boolean> {
   let shown = agreed;
@@ -86,5 +94,5 @@ function applyAsShown(
     await io.ask(applyQuestion(cluster));
     shown = concerns;
   };
-  return applyAuth(client, cluster, { isNew: false, review }, io);
+  return applyAuth(client, cluster, { isNew: false, review, passwords }, io);
 }

@@ -21,6 +21,7 @@ const STEPS = {
   "paged-out": pagedOut,
   roll,
   "lost-member": lostMember,
+  auth: enableAuth,
   backup,
   restore,
   "restore-users": restoreWithNewUser,
@@ -128,6 +129,18 @@ async function lostMember(cluster: LargeCluster, report: Report): Promise<void> 
     await report.measureCommand("up --yes", "up, lost member"),
     bare.saveMs + bare.restart.startMs,
   );
+}
+
+/** The cluster already has users, so the plan reads a snapshot. All members have watches, so they restart. */
+async function enableAuth(cluster: LargeCluster, report: Report): Promise<void> {
+  const { stopMs, startMs } = (bare.restart ??= await restartFollower(cluster));
+  bare.saveMs ??= await saveSnapshot(cluster);
+
+  const { auth } = cluster.clients[0]!;
+  await auth.authDisable();
+  const measured = await report.measureCommand("up --yes", "up, enable auth");
+  await report.add(measured, bare.saveMs + MEMBERS * (stopMs + startMs));
+  if (!(await auth.authStatus()).enabled) report.fail("up has not enabled authentication");
 }
 
 async function backup(cluster: LargeCluster, report: Report): Promise<void> {

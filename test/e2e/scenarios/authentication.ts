@@ -212,15 +212,23 @@ export const AUTHENTICATION: readonly Scenario[] = [
     },
   },
   {
-    title: "auth: shows a user that was created after the plan",
+    title: "auth: shows a user that was created after the plan, and only then downloads a second snapshot",
     on: { local: "drills" },
     from: { members: ["a", "b", "c"], auth: false },
     async run(bed) {
+      // Only downloads of at least 1 MB are announced.
+      await bed.shell("for key in a b; do head -c 750000 /dev/zero | base64 | etcdctl put /large/$key; done");
+      await run(bed, "grant shop --prefix /shop/ --read");
       await bed.edit({ auth: true });
       // Where the target asks, `during` holds the command at its question.
       const roll = ["roll", "--all", ...(TRAITS[bed.driver.target].asks ? [] : ["--yes"])];
       const output = await bed.during(roll, () => bed.etcdctl("user add intruder:secret"));
-      expect(output).toMatch(/have the permissions below[^]*intruder +none[^]*enabled authentication/);
+      expect(output).toMatch(/intruder +none[^]*set the password of intruder[^]*enabled authentication/);
+      expect(output.match(/receiving a snapshot/g)).toHaveLength(2);
+
+      await bed.etcdctl("auth disable");
+      expect((await bed.succeeds(bed.up)).output.match(/receiving a snapshot/g)).toHaveLength(1);
+      expect(await isEnabled(bed)).toBe(true);
     },
   },
   {
