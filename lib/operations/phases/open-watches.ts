@@ -53,7 +53,7 @@ export const openWatches: Phase = async (survey, context, earlier) => {
     const canRestart = canChangeAll(clusterState) && !obstacleTo(watched, clusterState, survey, context);
     if (canRestart) summary.push(`restart the members with open watches, to end them: ${joinAnd(watched)}`);
   } else if (mayRestart && enablesAuth) {
-    notes.push("then restart members with open watches, if any");
+    notes.push("after enabling authentication, restart members with open watches, if any");
   }
 
   const isAnnounced = !TRAITS[cluster.target].asks || summary.length + notes.length > 0;
