@@ -102,7 +102,7 @@ test("verify: suggests a command that revokes the access of a user with any name
   const args = ["--output", "json", "--endpoints", etcd.endpoints[0]!, "--call-timeout", "20s"];
   const report = JSON.parse((await cli("verify", ...args)).stdout) as VerificationReport;
   const { remedy = "" } = report.checks.find(({ id }) => id === "full-access")!.results[0]!;
-  const command = /`cdktf-etcd (etcdctl .*)`/.exec(remedy)![1]!;
+  const command = /`cdktf-etcd (etcdctl .*)`\. Then/.exec(remedy)![1]!;
   const { stdout } = await promisify(execFile)(
     "bash",
     ["-c", `etcdctl() { printf %s "\${@: -2:1}"; }; ${command}`],

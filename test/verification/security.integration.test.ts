@@ -108,6 +108,8 @@ test("verify: its advice revokes and grants access in a cluster with auth: true"
     await followAdvice(project, line.split(" "));
     await project.succeeds(...line.split(" "));
   }
+  // The revoked users may have had watches.
+  expect(await project.succeeds("verify", "--checks", "open-watches")).toContain("open watches may still");
 });
 
 test("verify: its advice grants access to a user with a password, with --endpoints and TLS", async () => {

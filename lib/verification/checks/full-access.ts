@@ -1,8 +1,9 @@
 import { MAX_REVIEWED_USERS, usersWithFullAccess, type FullAccess } from "../../access/full-access";
+import { etcdctlCommand, markCommand } from "../../access/revocation";
 import { isAuthEnabled, listUsers, readUsers, ROOT, usersWithPassword } from "../../access/users";
 import { commonNameOf, isAboutUser, settle, type MemberClient } from "../../client";
 import { quotedCommand } from "../../common/advice";
-import { joinAnd, quoteForShell } from "../../common/messages";
+import { joinAnd } from "../../common/messages";
 import {
   checkTogether,
   passed,
@@ -89,13 +90,12 @@ async function reviewUsers(
 
 function unexpectedUsers(others: readonly FullAccess[], expected: readonly string[]): Finding {
   const revoke = others.flatMap(({ user, roles }) =>
-    roles.map((role) =>
-      quotedCommand(`etcdctl user revoke-role -- ${quoteForShell(user)} ${quoteForShell(role)}`),
-    ),
+    roles.map((role) => `\`${etcdctlCommand("user revoke-role", user, role)}\``),
   );
   return warned(
     `besides ${joinAnd(expected)}: ${joinAnd(others.map(({ user }) => user))}`,
-    `If this is intended, use ${SKIP}. Otherwise, revoke it: ${joinAnd(revoke)}.`,
+    `If this is intended, use ${SKIP}. Otherwise, revoke it: ${joinAnd(revoke)}. ` +
+      `Then record that open watches must end: \`${markCommand()}\`. Verify again to see how to end them.`,
   );
 }
 
