@@ -74,7 +74,7 @@ export async function grantAccess(
       remedy: "use --password-file FILE, or - for standard input",
     });
   }
-  if (state.ownRole !== undefined && !isRoot) await refuseSharedRole(member, name, names.isAuthEnabled);
+  if (state.ownRole !== undefined && !isRoot) await refuseSharedRole(member, request, names.isAuthEnabled);
   if (state.exists) await checkPassword(member, state, names.isAuthEnabled, request, progress);
 
   const permissions = request.permissions.map((permission) => {
@@ -98,16 +98,17 @@ export async function grantAccess(
  * Takes access from an etcd user.
  *
  * @param administrators the users whose role root the commands and the members need
- * @throws {UsageError} if the user would keep some of this access
+ * @throws {UsageError} if the user would keep some of this access, or other users would lose it too
  * @throws {ExternalError} if neither the user nor its role exists
  * @throws EndpointProblem
  */
 export async function revokeAccess(
   client: ClusterClient,
-  { name, permissions }: GrantRequest,
+  request: GrantRequest,
   administrators: readonly string[],
   progress: Progress,
 ): Promise<GrantReport> {
+  const { name, permissions } = request;
   const { member, value: names } = await client.hedged(readNames, progress);
   const state = await readUserState(member, names, name);
 
@@ -126,6 +127,7 @@ export async function revokeAccess(
   }
 
   const steps = planRevocation(state, permissions);
+  if (steps.some(({ isNeeded }) => isNeeded)) await refuseSharedRole(member, request, names.isAuthEnabled);
   await applySteps(member, steps, progress);
 
   const report = await readReport(member, await readNames(member), name);
@@ -137,20 +139,29 @@ export async function revokeAccess(
   return { ...report, steps };
 }
 
-/** Throws if other users hold a user's own role, because they would get its new permissions too. */
-async function refuseSharedRole(member: MemberClient, role: string, isAuthEnabled: boolean): Promise<void> {
+/** Throws if other users hold a user's own role, because their access would change too. */
+async function refuseSharedRole(
+  member: MemberClient,
+  { name: role, kind }: GrantRequest,
+  isAuthEnabled: boolean,
+): Promise<void> {
   // Any client could have given itself the role while authentication was off.
   const holders = (await holdersOf(member, role)).filter((user) => user !== role);
   if (holders.length === 0) return;
 
   const commands = holders.map((user) => etcdctlCommand("user revoke-role", user, role));
   if (isAuthEnabled) commands.unshift(markCommand());
-  throw new UsageError(
-    `the role ${role} would also give this access to ${joinAnd(holders.map(quoteForShell))}`,
-    {
-      remedy: `use a different name, or first run:\n  ${commands.join("\n  ")}`,
-    },
-  );
+  const others = joinAnd(holders.map(quoteForShell));
+  const lines = commands.map((command) => `\n  ${command}`).join("");
+
+  if (kind === "grant") {
+    throw new UsageError(`the role ${role} would also give this access to ${others}`, {
+      remedy: `use a different name, or first run:${lines}`,
+    });
+  }
+  throw new UsageError(`a change of the role ${role} would also take this access from ${others}`, {
+    remedy: `grant each of them what it still needs, then run the following, and this command again:${lines}`,
+  });
 }
 
 /**

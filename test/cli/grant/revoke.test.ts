@@ -163,6 +163,24 @@ users with full access: operator and root
     expect((await grant("narrow")).stderr).toContain("open watches");
   });
 
+  test("--revoke changes no role that a different user has, and its advice separates them", async () => {
+    await grant("orders", "--prefix", "/orders/", "--prefix", "/stock/", "--read");
+    await asOperator("user add helper --no-password", "user grant-role helper orders");
+    const revoke = ["orders", "--prefix", "/orders/", "--revoke"];
+
+    const { code, stderr } = await grant(...revoke);
+    expect(code).toBe(EXIT.usage);
+    expect(stderr).toContain("would also take this access from helper");
+    expect(await can("helper", "get", "/orders/a")).toBe(true);
+
+    await grant("helper", "--prefix", "/orders/", "--read");
+    await follow(stderr);
+    expect(await grant(...revoke)).toMatchObject({ code: EXIT.ok });
+    expect(await can("orders", "get", "/orders/a")).toBe(false);
+    expect(await can("orders", "get", "/stock/a")).toBe(true);
+    expect(await can("helper", "get", "/orders/a")).toBe(true);
+  });
+
   test("--revoke does not advise taking root from the operator", async () => {
     const { code, stderr } = await grant("operator", "--all-keys", "--revoke");
     expect(code).toBe(EXIT.usage);
