@@ -31,7 +31,7 @@ describe("upgrades on AWS", IN_LAB, () => {
     await expectBooted(lab);
   }, STEP_MS);
 
-  test("plan: is empty after an upgrade of the AWS provider", async () => {
+  test("plan: changes no resource on AWS after an upgrade of the provider", async () => {
     const { project } = lab;
     const folder = await project.synth();
     const lockFile = () => readFile(join(folder, ".terraform.lock.hcl"), "utf8");
@@ -40,7 +40,8 @@ describe("upgrades on AWS", IN_LAB, () => {
     await project.terraform.run(folder, ["init", "-upgrade"]);
     expect(await lockFile()).toContain(`= "${PROVIDER_VERSION}"`);
     expect(await planOf(project.terraform, folder)).toMatchObject({
-      isEmpty: true,
+      // The first `up` leaves the check due.
+      actions: [expect.stringContaining("verify_endpoints")],
       warnings: [],
       errors: [],
     });
