@@ -38,7 +38,7 @@ const BY_DEFAULT: readonly Scenario[] = [
   },
   ...([/: started/, /granted the role root/] as const).map((moment): Scenario => ({
     title: `auth: up finishes a first run that was killed at ${moment}, without a question`,
-    on: { local: "integration" },
+    on: { local: "drills" },
     from: { members: ["a"] },
     isNew: true,
     async run(bed) {
@@ -74,7 +74,7 @@ const BY_DEFAULT: readonly Scenario[] = [
   },
   {
     title: "auth: the check of a first deploy enables it, even if it fails because a member is late",
-    on: { local: "integration" },
+    on: { local: "drills" },
     from: { members: ["a", "b", "c"] },
     isNew: true,
     async run(bed) {
@@ -176,7 +176,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: asks on a running cluster, refuses an application's user, and is on after a restore",
-    on: { local: "integration", ssh: ["one member", 6] },
+    on: { local: "drills", ssh: ["one member", 6] },
     from: { members: ["a"], auth: false },
     async run(bed) {
       await run(bed, "pki issue --client shop");
