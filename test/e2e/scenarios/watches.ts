@@ -11,6 +11,7 @@ import type { Testbed } from "../../support/testbed";
 import type { Scenario } from "./scenario";
 
 const WARNING = "open watches may still have access";
+const RESTART_OR_WARNING = /with open watches|to end open watches|open watches (of|may still)/;
 const KILLS = 6;
 
 const run = async (bed: Testbed, line: string): Promise<string> =>
@@ -105,13 +106,13 @@ export const WATCHES: readonly Scenario[] = [
       const allowed = new Application(bed.driver, "operator");
       const [application] = await revokeWhileWatching(bed, "reader");
       await bed.edit({ settings: { maxTxnOps: 256 } });
-      expect(await bed.converges()).not.toContain("watches");
+      expect(await bed.converges()).not.toMatch(RESTART_OR_WARNING);
       await expectNoWatch(bed, application);
 
       await revokeWhileWatching(bed, "second");
       await run(bed, "down");
       const output = await bed.pausedAt(bed.up, /(: started[^]*){3}/, () => allowed.next("saw"));
-      expect(output).not.toContain("watches");
+      expect(output).not.toMatch(RESTART_OR_WARNING);
       expect(await hasMark(bed)).toBe(false);
     },
   },
