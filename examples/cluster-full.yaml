@@ -656,6 +656,12 @@ aws:
 # Default: `true`; `keep` with your own certificates or `tls: false`
 # auth:
 
+# Up to 500 applications, by name, e.g. `shop: { readWrite: [/shop/], read: [/prices/] }`. An entry can also
+# have `password: true`, and `root: true` instead of prefixes. Each gets a certificate in `pki/`, and a user
+# with exactly this access. Deleting an entry deletes its user. Requires authentication.
+# Default: a deploy leaves the users of applications as they are, and `cdktf-etcd grant` changes them
+# clients:
+
 # Ends `cdktf deploy` and `up` with a health check, which fails if the cluster is unhealthy or unreachable. The
 # check needs the `operator` client key and network access to the members. Even with `false`, commands that
 # start or change an existing cluster's members wait until it is healthy.

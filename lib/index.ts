@@ -30,6 +30,7 @@ export type {
   MemberDefinition,
   TlsDefinition,
 } from "./cluster/definition";
+export type { ClientDefinition } from "./cluster/definition-clients";
 export type { CloudInitDefinition } from "./cluster/definition-cloud-init";
 export type { Architecture } from "./cluster/etcd-release";
 export type { SettingsInput } from "./cluster/settings";

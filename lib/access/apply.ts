@@ -2,34 +2,59 @@
 import { randomBytes } from "node:crypto";
 import type { MemberClient } from "../client";
 import type { Progress } from "../common/print";
+import { inBatches } from "./batches";
 import type { AccessStep, PermissionStep } from "./compare";
+import { endsReading, type ClientChange } from "./compare-clients";
 import { hasAccess, permissionType, rangeEndOf, without, type Permission } from "./permissions";
 import { holdersOf, isAuthEnabled } from "./users";
 import { withWatchMark } from "./watch-mark";
 
-/**
- * Applies the steps that are needed, one at a time, because each change invalidates the client's auth token. If a
- * permission loses read access, this leaves the mark for open watches.
- */
-export async function applySteps(
+/** How many clients are changed at a time. etcd applies each change by itself, while all other requests wait. */
+const CLIENTS_AT_ONCE = 8;
+
+/** Applies the steps that are needed. If a permission loses read access, this leaves the mark for open watches. */
+export function applySteps(
   member: MemberClient,
   steps: readonly AccessStep[],
-  { signal, onLine }: Progress,
+  progress: Progress,
 ): Promise<void> {
-  // Each change fails the requests of all clients that are under way, even if it has no effect.
-  const needed = steps.filter(({ isNeeded }) => isNeeded);
-  const apply = async (): Promise<void> => {
-    for (const step of needed) {
-      signal.throwIfAborted();
-      await applyStep(member, step);
-    }
-  };
-
-  const endsReading = needed.some(
+  const losesReading = steps.some(
     (step) => step.kind === "permission" && without(step.held, step.wanted).canRead,
   );
-  if (endsReading && (await isAuthEnabled(member))) await withWatchMark(member, apply, onLine);
-  else await apply();
+  return withMarkIf(losesReading, member, () => applyInOrder(member, steps, progress), progress);
+}
+
+/** Applies the changes of clients. If one loses read access, this leaves the mark for open watches. */
+export function applyClientChanges(
+  member: MemberClient,
+  changes: readonly ClientChange[],
+  progress: Progress,
+): Promise<void> {
+  const apply = (): Promise<unknown> =>
+    inBatches(changes, ({ steps }) => applyInOrder(member, steps, progress), CLIENTS_AT_ONCE);
+  return withMarkIf(changes.some(endsReading), member, apply, progress);
+}
+
+async function withMarkIf(
+  losesReading: boolean,
+  member: MemberClient,
+  change: () => Promise<unknown>,
+  { onLine }: Progress,
+): Promise<void> {
+  if (losesReading && (await isAuthEnabled(member))) await withWatchMark(member, change, onLine);
+  else await change();
+}
+
+async function applyInOrder(
+  member: MemberClient,
+  steps: readonly AccessStep[],
+  { signal }: Progress,
+): Promise<void> {
+  // Each change fails the requests of all clients that are under way, even if it has no effect.
+  for (const step of steps.filter(({ isNeeded }) => isNeeded)) {
+    signal.throwIfAborted();
+    await applyStep(member, step);
+  }
 }
 
 /** Enables authentication, and leaves the mark for open watches. The user `root` must have the role root. */
@@ -45,9 +70,11 @@ function applyStep(member: MemberClient, step: AccessStep): Promise<unknown> {
   const { user: name } = step;
   switch (step.kind) {
     case "role":
-      return addRole(member, name);
+      return addRole(member, step.role);
+    case "delete-role":
+      return deleteRole(member, step.role);
     case "permission":
-      return changePermission(member, name, step);
+      return changePermission(member, step);
     case "user": {
       const { password } = step;
       const login = password === undefined ? { options: { no_password: true } } : { password };
@@ -59,14 +86,16 @@ function applyStep(member: MemberClient, step: AccessStep): Promise<unknown> {
       );
     case "user-role":
       return grantRole(member, name, step.role);
+    case "revoke-role":
+      return member.call(({ auth }, call) => auth.userRevokeRole({ name, role: step.role }, call));
     case "delete-user":
       return member.call(({ auth }, call) => auth.userDelete({ name }, call));
   }
 }
 
-/** Changes a permission of the role `name`, so that its users never lack the access that remains. */
-async function changePermission(member: MemberClient, name: string, step: PermissionStep): Promise<unknown> {
-  const { wanted, needsBridge } = step;
+/** Changes a permission of a role, so that its users never lack the access that remains. */
+async function changePermission(member: MemberClient, step: PermissionStep): Promise<unknown> {
+  const { role: name, wanted, needsBridge } = step;
   if (!hasAccess(wanted)) return revokePermission(member, name, wanted);
   if (!needsBridge) return grantPermission(member, name, wanted);
 
@@ -78,11 +107,14 @@ async function changePermission(member: MemberClient, name: string, step: Permis
 
   await revokePermission(member, name, wanted);
   await grantPermission(member, name, wanted);
-  return member.call(({ auth }, call) => auth.roleDelete({ role: bridge }, call));
+  return deleteRole(member, bridge);
 }
 
 const addRole = (member: MemberClient, name: string): Promise<unknown> =>
   member.call(({ auth }, call) => auth.roleAdd({ name }, call));
+
+const deleteRole = (member: MemberClient, role: string): Promise<unknown> =>
+  member.call(({ auth }, call) => auth.roleDelete({ role }, call));
 
 const grantRole = (member: MemberClient, user: string, role: string): Promise<unknown> =>
   member.call(({ auth }, call) => auth.userGrantRole({ user, role }, call));

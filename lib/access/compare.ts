@@ -1,5 +1,5 @@
 /** Compares a user with the wanted one, and returns the steps in between. It sends no request. */
-import { accessTo, hasAccess, without, type Access, type Permission } from "./permissions";
+import { accessTo, hasAccess, without, type Access, type Permission, type Role } from "./permissions";
 import { hasRole, ROOT, type UserState } from "./users";
 
 export interface WantedUser {
@@ -9,9 +9,10 @@ export interface WantedUser {
   readonly password?: string | undefined;
 }
 
-/** A change of what a user's own role allows on one range. */
+/** A change of what a role allows on one range. */
 export interface PermissionStep {
   readonly kind: "permission";
+  readonly role: string;
   readonly held: Access;
   /** The permission afterwards. Without any access, it is deleted. */
   readonly wanted: Permission;
@@ -19,15 +20,22 @@ export interface PermissionStep {
   readonly needsBridge: boolean;
 }
 
-/** One change of a user, or of the role of the same name. `isNeeded` is false if it is already in effect. */
-export type AccessStep = { readonly user: string; readonly isNeeded: boolean } & (
-  | PermissionStep
-  | { readonly kind: "role" }
-  | { readonly kind: "user"; readonly password: string | undefined }
-  | { readonly kind: "password"; readonly password: string }
-  | { readonly kind: "user-role"; readonly role: string }
-  | { readonly kind: "delete-user" }
-);
+interface StepOfUser {
+  readonly user: string;
+  /** False if the change is already in effect. */
+  readonly isNeeded: boolean;
+}
+
+/** One change of a user, or of one of its roles. */
+export type AccessStep = StepOfUser &
+  (
+    | PermissionStep
+    | { readonly kind: "role" | "delete-role"; readonly role: string }
+    | { readonly kind: "user"; readonly password: string | undefined }
+    | { readonly kind: "password"; readonly password: string }
+    | { readonly kind: "user-role" | "revoke-role"; readonly role: string }
+    | { readonly kind: "delete-user" }
+  );
 
 /** Returns the steps that create or complete a user. In this order, a failure halfway grants no unintended access. */
 export function compareUser(state: UserState, { access, password }: WantedUser): AccessStep[] {
@@ -36,8 +44,8 @@ export function compareUser(state: UserState, { access, password }: WantedUser):
 
   const steps: AccessStep[] = [];
   if (access !== ROOT) {
-    steps.push({ user, kind: "role", isNeeded: state.ownRole === undefined });
-    steps.push(...comparePermissions(state, access));
+    steps.push({ user, kind: "role", role, isNeeded: state.ownRole === undefined });
+    steps.push(...comparePermissions(user, state.ownRole ?? { name: role, permissions: [] }, access));
   }
   steps.push({ user, kind: "user", password, isNeeded: !state.exists });
   steps.push({ user, kind: "user-role", role, isNeeded: !hasRole(state, role) });
@@ -45,10 +53,11 @@ export function compareUser(state: UserState, { access, password }: WantedUser):
 }
 
 /** Returns a step for each of the wanted permissions of a user's own role. */
-export function comparePermissions(state: UserState, permissions: readonly Permission[]): AccessStep[] {
-  const { name: user, ownRole } = state;
-  const present = ownRole?.permissions ?? [];
-
+export function comparePermissions(
+  user: string,
+  { name: role, permissions: present }: Role,
+  permissions: readonly Permission[],
+): (StepOfUser & PermissionStep)[] {
   return permissions.map((wanted) => {
     const held = accessTo(present, wanted);
     const loses = hasAccess(without(held, wanted));
@@ -57,7 +66,7 @@ export function comparePermissions(state: UserState, permissions: readonly Permi
     // its auth/store.go.
     const isAmbiguous = present.filter(({ key }) => key.equals(wanted.key)).length > 1;
     const needsBridge = loses && hasAccess(wanted) && isAmbiguous;
-    return { user, kind: "permission", held, wanted, needsBridge, isNeeded: loses || gains };
+    return { user, kind: "permission", role, held, wanted, needsBridge, isNeeded: loses || gains };
   });
 }
 

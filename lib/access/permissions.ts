@@ -14,6 +14,8 @@ export interface Role {
   readonly permissions: readonly Permission[];
 }
 
+export const ALL_KEYS: Permission = { ...prefixRange(""), canRead: true, canWrite: true };
+
 export const hasAccess = ({ canRead, canWrite }: Access): boolean => canRead || canWrite;
 
 /** Returns the part of `access` that `other` does not have. */
@@ -62,17 +64,38 @@ export const rangeEndOf = ({ range_end }: KeyRange): Buffer => range_end ?? Buff
  * Whether the key ranges of these etcd permissions together cover all keys that start with a printable ASCII character
  * (`!` to `~`). This counts as full access, because other keys are rare.
  */
-export function coverAllKeys(ranges: readonly KeyRange[]): boolean {
-  // etcd combines all permissions of a user, so testing each range by itself would not be enough.
-  let end: Buffer = Buffer.from("!");
-  for (const range of ranges.toSorted((a, b) => a.key.compare(b.key))) {
-    const rangeEnd = rangeEndOf(range);
-    if (range.key.compare(end) > 0) return false;
-    if (hasNoEnd(rangeEnd)) return true;
-    if (rangeEnd.compare(end) > 0) end = rangeEnd;
+export const coverAllKeys = (ranges: readonly KeyRange[]): boolean =>
+  cover(ranges, { key: Buffer.from("!"), range_end: Buffer.from("~\0") });
+
+/** Whether `ranges` together contain every key of `range`. etcd combines all permissions of a user in this way. */
+function cover(ranges: readonly KeyRange[], range: KeyRange): boolean {
+  const endOf = ({ key, range_end }: KeyRange): Buffer => range_end ?? Buffer.concat([key, Buffer.of(0)]);
+  const wantedEnd = endOf(range);
+
+  for (let next = range.key; ;) {
+    const covering = ranges.find((candidate) => contains(candidate, next));
+    if (covering === undefined) return false;
+
+    next = endOf(covering);
+    if (hasNoEnd(next) || (!hasNoEnd(wantedEnd) && next.compare(wantedEnd) >= 0)) return true;
   }
-  return end.compare(Buffer.from("~")) > 0;
 }
+
+/** Returns those of `permissions` that allow more than `others` do, each with only the access that goes beyond. */
+export function beyond(permissions: readonly Permission[], others: readonly Permission[]): Permission[] {
+  const readable = others.filter(({ canRead }) => canRead);
+  const writable = others.filter(({ canWrite }) => canWrite);
+
+  return distinctRanges(permissions)
+    .map((range) => {
+      const covered = { canRead: cover(readable, range), canWrite: cover(writable, range) };
+      return { ...range, ...without(accessTo(permissions, range), covered) };
+    })
+    .filter(hasAccess);
+}
+
+export const distinctRanges = (ranges: readonly Permission[]): Permission[] =>
+  ranges.filter((range, index) => ranges.findIndex((other) => isSameRange(range, other)) === index);
 
 /** Returns the prefix that selects a range, which is empty for all keys; undefined if no prefix does. */
 export function prefixOf(range: KeyRange): Buffer | undefined {

@@ -4,9 +4,11 @@ import { quoteForShell } from "../common/messages";
 /** Returns what the selected keys begin with: `/shop/` for `/shop/*`, and `/shop` for `/shop*`. */
 export const parsePrefix = (text: string): string => (text.endsWith("*") ? text.slice(0, -1) : text);
 
-/** Returns how to write a prefix in a shell, so that {@link parsePrefix} reads it. */
-export const formatPrefix = (prefix: string): string =>
-  quoteForShell(prefix.endsWith("/") ? prefix : `${prefix}*`);
+/** Returns how to write a prefix, so that {@link parsePrefix} reads it. */
+export const writePrefix = (prefix: string): string => (prefix.endsWith("/") ? prefix : `${prefix}*`);
+
+/** Returns how to write a prefix in a shell. */
+export const formatPrefix = (prefix: string): string => quoteForShell(writePrefix(prefix));
 
 /** Returns why a written prefix cannot be granted; undefined if it can. */
 export function prefixProblem(text: string): string | undefined {

@@ -5,7 +5,16 @@ import { UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import { comparePermissions, type AccessStep } from "./compare";
 import { accessWords, rangeWords, textOf } from "./permission-table";
-import { accessTo, hasAccess, isSameRange, overlap, prefixOf, without, type Permission } from "./permissions";
+import {
+  accessTo,
+  distinctRanges,
+  hasAccess,
+  isSameRange,
+  overlap,
+  prefixOf,
+  without,
+  type Permission,
+} from "./permissions";
 import { formatPrefix } from "./prefix";
 import { ROOT, type User, type UserState } from "./users";
 import { WATCH_MARK } from "./watch-mark";
@@ -32,14 +41,14 @@ export function planRevocation(state: UserState, named: readonly Permission[]): 
   );
   if (remaining.length > 0) throw remainingError(state, named, remaining);
 
-  const wanted = distinct(ranges).map((range) => ({ ...range, ...without(accessTo(own, range), named[0]!) }));
-  return comparePermissions(state, wanted);
+  const wanted = distinctRanges(ranges).map((range) => ({
+    ...range,
+    ...without(accessTo(own, range), named[0]!),
+  }));
+  return comparePermissions(state.name, { name: state.name, permissions: own }, wanted);
 }
 
 const isAllKeys = (permission: Permission): boolean => prefixOf(permission)?.length === 0;
-
-const distinct = (ranges: readonly Permission[]): Permission[] =>
-  ranges.filter((range, index) => ranges.findIndex((other) => isSameRange(range, other)) === index);
 
 /** Returns everything that gives the user some of the named access. */
 export function sourcesOf({ roles }: User, named: readonly Permission[]): Source[] {
@@ -136,7 +145,7 @@ function withOverlappingPrefixes(state: UserState, named: readonly Permission[])
     return canType ? [] : { ...prefixRange(""), ...access };
   });
 
-  const ranges = distinct([...named, ...added]);
+  const ranges = distinctRanges([...named, ...added]);
   return ranges.length === named.length ? ranges : withOverlappingPrefixes(state, ranges);
 }
 

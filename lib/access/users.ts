@@ -1,15 +1,13 @@
 /** Reads etcd's users and roles. Each function throws an `EndpointProblem` if a request fails. */
 import { isAboutUser, settle, type Answer, type MemberClient } from "../client";
+import { inBatches } from "./batches";
 import type { Permission, Role } from "./permissions";
 
 /** Name of etcd's root user and root role. The role has all permissions: `isOpPermitted` in etcd's auth/store.go. */
 export const ROOT = "root";
 
-/**
- * How many requests are under way at a time. etcd commits each one through Raft, so the last of a thousand would miss
- * its deadline on a busy member.
- */
-const BATCH_SIZE = 100;
+/** How many passwords are tested at a time. etcd needs about 80 ms of CPU for each. */
+const LOGINS_AT_ONCE = 10;
 
 export interface User {
   readonly name: string;
@@ -37,7 +35,7 @@ export const hasRole = ({ roles }: User, role: string): boolean => roles.some(({
  * etcdserver/apply.go).
  */
 export async function isAuthEnabled(member: MemberClient): Promise<boolean> {
-  const login = await logInWithoutPassword(member, "");
+  const login = await logIn(member, "");
   if (login.ok || isAboutUser(login.problem.kind)) return true;
   if (login.problem.kind === "auth-not-enabled") return false;
   throw login.problem;
@@ -52,22 +50,38 @@ export async function readAuthRevision(member: MemberClient): Promise<number> {
   return Number(authRevision);
 }
 
+/** The result of a login with a password. etcd rejects it in a different way if the user has no password. */
+export type Login = "accepted" | "rejected" | "no-password";
+
+/** Tries to log in as existing users, by default with an empty password. Authentication must be enabled. */
+export async function tryLogins(
+  member: MemberClient,
+  users: readonly { readonly name: string; readonly password?: string | undefined }[],
+): Promise<Map<string, Login>> {
+  const tryLogin = async ({ name, password }: (typeof users)[number]): Promise<[string, Login]> => {
+    const login = await logIn(member, name, password);
+    if (login.ok) return [name, "accepted"];
+    if (login.problem.detail.includes("no password user")) return [name, "no-password"];
+    if (isAboutUser(login.problem.kind)) return [name, "rejected"];
+    throw login.problem;
+  };
+  return new Map(await inBatches(users, tryLogin, LOGINS_AT_ONCE));
+}
+
 /**
  * Returns those of the existing users in `names` that have a password. Authentication must be enabled, because etcd
  * reveals the answer only in the error of a login attempt.
  */
 export async function usersWithPassword(member: MemberClient, names: readonly string[]): Promise<string[]> {
-  const answers = await inBatches(names, async (name) => {
-    const login = await logInWithoutPassword(member, name);
-    if (!login.ok && login.problem.detail.includes("no password user")) return [];
-    if (login.ok || isAboutUser(login.problem.kind)) return [name];
-    throw login.problem;
-  });
-  return answers.flat();
+  const logins = await tryLogins(
+    member,
+    names.map((name) => ({ name })),
+  );
+  return names.filter((name) => logins.get(name) !== "no-password");
 }
 
-function logInWithoutPassword(member: MemberClient, name: string): Promise<Answer<unknown>> {
-  const user = { name, password: "" };
+function logIn(member: MemberClient, name: string, password = ""): Promise<Answer<unknown>> {
+  const user = { name, password };
   return settle(member.call((etcd, options) => etcd.auth.authenticate(user, options), { isAnonymous: true }));
 }
 
@@ -77,11 +91,15 @@ export async function listUsers(member: MemberClient): Promise<string[]> {
   return users.toSorted();
 }
 
+export async function listRoles(member: MemberClient): Promise<string[]> {
+  return (await member.call(({ auth }, call) => auth.roleList(call))).roles;
+}
+
 export async function readNames(member: MemberClient): Promise<AuthNames> {
-  const [isEnabled, users, { roles }] = await Promise.all([
+  const [isEnabled, users, roles] = await Promise.all([
     isAuthEnabled(member),
     listUsers(member),
-    member.call(({ auth }, call) => auth.roleList(call)),
+    listRoles(member),
   ]);
   return { isAuthEnabled: isEnabled, users, roles };
 }
@@ -89,7 +107,7 @@ export async function readNames(member: MemberClient): Promise<AuthNames> {
 /** Reads existing users, with their roles and permissions. */
 export async function readUsers(member: MemberClient, names: readonly string[]): Promise<User[]> {
   const held = await readRoleNames(member, names);
-  const roles = await inBatches([...new Set(held.flat())], (name) => readRole(member, name));
+  const roles = await readRoles(member, [...new Set(held.flat())]);
   const byName = new Map(roles.map((role) => [role.name, role]));
   return names.map((name, index) => ({ name, roles: held[index]!.map((role) => byName.get(role)!) }));
 }
@@ -117,6 +135,9 @@ export async function readUserState(member: MemberClient, all: AuthNames, name: 
   return { name, roles, exists, ownRole };
 }
 
+export const readRoles = (member: MemberClient, names: readonly string[]): Promise<Role[]> =>
+  inBatches(names, (name) => readRole(member, name));
+
 async function readRole(member: MemberClient, name: string): Promise<Role> {
   // A user can have this role even if it does not exist, and its permissions have no effect.
   if (name === ROOT) return { name, permissions: [] };
@@ -129,12 +150,4 @@ async function readRole(member: MemberClient, name: string): Promise<Role> {
     canWrite: permType !== "Read",
   }));
   return { name, permissions };
-}
-
-async function inBatches<T>(names: readonly string[], read: (name: string) => Promise<T>): Promise<T[]> {
-  const results: T[] = [];
-  for (let start = 0; start < names.length; start += BATCH_SIZE) {
-    results.push(...(await Promise.all(names.slice(start, start + BATCH_SIZE).map(read))));
-  }
-  return results;
 }

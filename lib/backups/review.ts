@@ -143,7 +143,7 @@ async function reviewAccess(
     onLine(`users, roles and passwords stay as they are${changes.length > 0 ? "; with --with-users:" : ""}`);
     changes.forEach((line) => onLine(`  ${line}`));
   } else {
-    if (keepsAuth === true && !inBackup.isEnabled) {
+    if (keepsAuth === true && !inBackup.isEnabled && cluster.clients === undefined) {
       onLine(
         `warning: this backup has no authentication, but the members start with it, so each application needs ${quotedCommand("grant")}`,
       );

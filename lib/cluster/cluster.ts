@@ -1,4 +1,5 @@
 import type { Image, Internet, ParsedAws } from "./definition-aws";
+import type { Clients } from "./definition-clients";
 import type { Architecture } from "./etcd-release";
 import type { EtcdSettings } from "./settings/table";
 import type { Immutable } from "./value-types";
@@ -110,6 +111,8 @@ interface ClusterOf<M extends Member> {
   readonly tls: Tls | undefined;
   /** Whether etcd's authentication should be enabled. @default - a deploy leaves it as it is */
   readonly auth?: boolean | undefined;
+  /** The applications, and their access. @default - a deploy leaves the users of applications as they are */
+  readonly clients?: Clients | undefined;
   readonly postDeployCheck: boolean;
 }
 

@@ -20,10 +20,10 @@ const path = text(/^(\/(?!\.\.?(\/|$))[\w.@+=,-]+)+$/, PATH).refine(
 );
 
 /** Matches a CDKTF token anywhere in a string, including number tokens, which are huge negative numbers. */
-const REFERENCE = /\{TfToken\[|-8\.10956\d+e\+298/;
+export const REFERENCE = /\{TfToken\[|-8\.10956\d+e\+298/;
 
 /** Matches characters that a YAML block scalar cannot contain unchanged, such as control characters. */
-const UNWRITABLE = /(?![\n\t])[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
+export const UNWRITABLE = /(?![\n\t])[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\uFEFF\uFFFE\uFFFF]/u;
 
 /**
  * Returns a schema for text in EC2 user data. The schema rejects CDKTF tokens, and control characters other than

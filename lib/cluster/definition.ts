@@ -2,6 +2,7 @@ import * as z from "zod";
 import { memberAddress } from "./addresses";
 import { CLIENT_PORT, DEFAULT_BACKUP, DEFAULT_DATA_DIR, ETCD_SOURCES, PEER_PORT, TARGETS } from "./cluster";
 import { awsSchema } from "./definition-aws";
+import { clientsSchema } from "./definition-clients";
 import { DEFAULT_DOWNLOAD_BASE_URL, RELEASE } from "./etcd-release";
 import { settingsSchema } from "./settings";
 import {
@@ -314,6 +315,13 @@ export const definitionSchema = keys({
    * @default - `true`; `keep` with your own certificates or `tls: false`
    */
   auth: z.union([z.boolean(), z.literal("keep")], { error: "must be true, false or keep" }).optional(),
+  /**
+   * Up to 500 applications, by name, e.g. `shop: { readWrite: [/shop/], read: [/prices/] }`. An entry can also have
+   * `password: true`, and `root: true` instead of prefixes. Each gets a certificate in `pki/`, and a user with exactly
+   * this access. Deleting an entry deletes its user. Requires authentication.
+   * @default - a deploy leaves the users of applications as they are, and `cdktf-etcd grant` changes them
+   */
+  clients: clientsSchema.optional(),
   /**
    * Ends `cdktf deploy` and `up` with a health check, which fails if the cluster is unhealthy or unreachable. The check
    * needs the `operator` client key and network access to the members. Even with `false`, commands that start or change

@@ -1,4 +1,5 @@
 /** Paths of the certificates that `cdktf-etcd pki` manages, relative to the project. */
+import { CLIENT_NAME, CLIENT_NAME_FORM } from "../access/client-name";
 import { UsageError } from "../common/errors";
 import type { AwsCluster, Cluster, TlsFiles } from "./cluster";
 
@@ -54,6 +55,8 @@ export interface PkiLayout {
   readonly gateway: (memberName: string) => KeyPairFiles;
   /** Returns the paths of the client certificate and key of an operator or application. */
   readonly client: (clientName: string) => KeyPairFiles;
+  /** Returns the path of an application's password. It is beside the client's key, where Git ignores it. */
+  readonly passwordFile: (clientName: string) => string;
 }
 
 type PkiOwner = Pick<Cluster, "name" | "target">;
@@ -84,6 +87,7 @@ export function pkiLayout({ name, target }: PkiOwner): PkiLayout {
     peer: (memberName) => pair(`members/${memberName}/peer`),
     gateway: (memberName) => pair(`members/${memberName}/gateway`),
     client: (clientName) => pair(`clients/${clientName}`),
+    passwordFile: (clientName) => `${folder}/clients/${clientName}.password`,
   };
 }
 
@@ -109,9 +113,6 @@ export function memberTlsFiles(cluster: PkiOwner, memberName: string): Record<Tl
   return Object.fromEntries(MEMBER_TLS_FILES.map((name) => [name, pathOf(name)])) as Record<TlsFile, string>;
 }
 
-/** Matches a valid name for a client certificate. The name must be safe as a file name and as a common name. */
-const CLIENT_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
-
 /**
  * Validates the names of client certificates.
  *
@@ -121,7 +122,7 @@ export function checkClientNames(names: readonly string[]): void {
   const wrong = names.filter((name) => !CLIENT_NAME.test(name));
   if (wrong.length > 0) {
     throw new UsageError(
-      `a client name must be at most 63 letters, digits, ".", "_" or "-", starting with a letter or digit, got ${wrong.map((name) => JSON.stringify(name)).join(", ")}`,
+      `a client name must be ${CLIENT_NAME_FORM}, got ${wrong.map((name) => JSON.stringify(name)).join(", ")}`,
     );
   }
 }

@@ -35,9 +35,9 @@ export type KnownMembers = (clusterName: string) => readonly MemberIndex[];
 /** Builds a `Cluster` from a validated definition, by filling in member names, addresses and defaults. */
 export function resolve(definition: ParsedDefinition, localMembers: KnownMembers = () => []): Cluster {
   const tls = resolveTls(definition);
-  const { target, etcd, learners, postDeployCheck } = definition;
+  const { target, etcd, learners, clients, postDeployCheck } = definition;
   const auth = resolveAuth(definition, tls);
-  const common = { name: definition.name, learners, tls, auth, postDeployCheck };
+  const common = { name: definition.name, learners, tls, auth, ...(clients && { clients }), postDeployCheck };
   const scheme = tls === undefined ? "http" : "https";
 
   if (target === "local") {

@@ -23,6 +23,9 @@ export function schemaIssues(schema: z.ZodType, input: unknown): PlacedIssue[] {
   return issues.flatMap((zodIssue) => describe(zodIssue, schema, input, []));
 }
 
+/** The remedy for an empty `clients:`. It is not read as `{}`, because a slip would then delete all their users. */
+const NO_CLIENTS = "to declare no clients, and delete the users of earlier ones, write `clients: {}`";
+
 function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: Path): PlacedIssue[] {
   const path = [...base, ...zodIssue.path];
   const value = valueAt(input, path);
@@ -44,7 +47,8 @@ function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: P
   const demand = COLLECTIONS[expected] ?? zodIssue.message;
   if (value === undefined) return at(`is missing; it ${demand}`);
   const message = `${demand}, got ${quote(value)}`;
-  if (value === null) return at(message, "set a value, or remove the key");
+  if (value === null)
+    return at(message, placeOf(path) === "clients" ? NO_CLIENTS : "set a value, or remove the key");
   if (placeOf(path) === "members[]" && typeof value === "string") {
     return at(message, "write { name: etcd01 }, or with an address: { name: etcd01, address: 10.0.0.11 }");
   }
@@ -97,6 +101,7 @@ export interface JsonSchema {
   readonly [keyword: string]: unknown;
   readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly items?: JsonSchema;
+  readonly additionalProperties?: JsonSchema | boolean;
   readonly anyOf?: readonly JsonSchema[];
 }
 
@@ -105,6 +110,9 @@ export interface JsonSchema {
  * examples/cluster-full.yaml.
  */
 const MAX_LISTED = 12;
+
+/** The section of an entry of `clients`, whose name the user chooses. */
+const CLIENT_PLACE = "clients.NAME";
 
 /** Maps the path of each section of a definition, e.g. `etcd.settings`, to the keys allowed in that section. */
 export const VALID_KEYS: ReadonlyMap<string, readonly string[]> = new Map(keysByPlace(jsonSchema));
@@ -123,7 +131,7 @@ export function describeUnknownKey(
   if (place === "etcd" && key === "version") {
     return { message: "unknown key", remedy: 'did you mean "release"?' };
   }
-  const known = valid.get(place) ?? [];
+  const known = valid.get(place.startsWith("clients.") ? CLIENT_PLACE : place) ?? [];
   const similar = similarKey(key, known, valid);
   if (similar !== undefined) return { message: "unknown key", remedy: similar };
   if (place === "etcd.settings") return UNSUPPORTED_FLAG;
@@ -164,12 +172,13 @@ function similarKey(key: string, known: readonly string[], valid: typeof VALID_K
 }
 
 function* keysByPlace(schema: JsonSchema, place = ""): Iterable<[place: string, keys: string[]]> {
-  const { properties, items, anyOf = [] } = schema;
+  const { properties, items, additionalProperties, anyOf = [] } = schema;
   if (properties !== undefined) yield [place, Object.keys(properties)];
   for (const [key, inner] of Object.entries(properties ?? {})) {
     yield* keysByPlace(inner, place === "" ? key : `${place}.${key}`);
   }
   if (items !== undefined) yield* keysByPlace(items, `${place}[]`);
+  if (typeof additionalProperties === "object") yield* keysByPlace(additionalProperties, `${place}.NAME`);
   for (const inner of anyOf) yield* keysByPlace(inner, place);
 }
 

@@ -22,8 +22,8 @@ const MAX_CHARACTERS = 256 * 1024;
 /** Maximum nesting depth of a definition's YAML, far more than a valid definition needs. */
 const MAX_DEPTH = 50;
 
-/** Maximum number of YAML tokens, enough for about 3,000 keys. The parser compares each key with all others. */
-const MAX_TOKENS = 25_000;
+/** Maximum number of YAML tokens, enough for about 6,000 keys. The parser compares each key with all others. */
+const MAX_TOKENS = 50_000;
 
 /** Length at which the YAML parser's error messages are cut, because they can quote long parts of the file. */
 const MAX_MESSAGE_LENGTH = 160;

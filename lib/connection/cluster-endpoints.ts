@@ -1,14 +1,18 @@
 /** Endpoints of a deployed cluster, and what `verify` expects of its members. */
 import { existsSync } from "node:fs";
+import type { WantedClient } from "../access/clients";
+import { ROOT } from "../access/users";
 import { memberUsers } from "../changes/member-users";
 import type { Cluster, Target, TlsFiles } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
-import { pkiLayout } from "../cluster/pki-layout";
+import { OPERATOR, pkiLayout } from "../cluster/pki-layout";
 import { restartNeedsDowntime, TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
+import { wantedClients } from "../project/clients";
 import { clientFiles, readTlsFiles } from "../project/credentials";
 import { definitionOf } from "../project/definition-file";
 import type { ClusterExpectation, TlsOptions } from "../verification";
+import type { ClientsExpectation } from "../verification/options";
 import { isPemFile, readPem, readPemFile } from "../x509/files";
 import { deployedOutputs } from "./deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
@@ -22,6 +26,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
   const { name, target, members, learners, release } = outputs;
   const defined = await definitionOf(outputs, options);
   const tls = readClusterTls(options, outputs);
+  const ofMembers = memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]);
 
   return {
     cluster: {
@@ -38,8 +43,9 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
         release,
         learners,
         certificateRemedies: defined && certificateRemedies(defined, tls),
-        memberUsers: memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]),
+        memberUsers: ofMembers,
         auth: defined?.auth,
+        clients: defined && expectedClients(defined, ofMembers),
         restartNeedsDowntime: restartNeedsDowntime(outputs),
         ...pkiFacts(outputs, outputs.tls),
         startRemedy: (member) => startRemedy(target, member),
@@ -48,6 +54,16 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
     tls,
     privateNetwork: TRAITS[target].hasPrivateNetwork,
     outputs,
+  };
+}
+
+function expectedClients(cluster: Cluster, ofMembers: readonly string[] = []): ClientsExpectation {
+  let wanted: readonly WantedClient[] | undefined;
+  return {
+    declared: cluster.clients && (() => (wanted ??= wantedClients(cluster))),
+    ours: [ROOT, OPERATOR, ...ofMembers],
+    toleratesDifferences: false,
+    toleratesUndeclared: false,
   };
 }
 

@@ -31,6 +31,8 @@ export interface ConnectionOptions extends EndpointOptions {
   readonly callTimeout?: string | undefined;
   /** Why a check connects. @default - the user has asked for it */
   readonly occasion?: Occasion | undefined;
+  /** Whether the command that the check ends applies `clients`. @default false */
+  readonly appliesClients?: boolean | undefined;
 }
 
 /**

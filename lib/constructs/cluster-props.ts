@@ -44,7 +44,9 @@ interface DeployProps {
 
 /** Props of {@link EtcdCluster}: the keys of `cluster.yaml` that have an effect on AWS. */
 export interface EtcdClusterProps
-  extends DeployProps, Pick<ClusterDefinition, "name" | "tls" | "auth" | "learners" | "postDeployCheck"> {
+  extends
+    DeployProps,
+    Pick<ClusterDefinition, "name" | "tls" | "auth" | "clients" | "learners" | "postDeployCheck"> {
   /** Number of members (1 to 7), or a list of members. @default 3 */
   readonly members?: number | readonly Pick<MemberDefinition, "name" | "address">[] | undefined;
   /** etcd's release and settings. @default - the newest pinned 3.7 release, with default settings */

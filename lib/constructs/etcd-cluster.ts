@@ -197,13 +197,14 @@ export class EtcdCluster extends Construct {
   /**
    * Uploads the certificate and key of an application to the cluster's bucket, and allows the application's role
    * to read them. `cdktf-etcd pki init --stack FOLDER` creates them. This does not open a port: see {@link allowFrom}.
-   * After the deploy, give the application its keys with `cdktf-etcd grant`.
+   * Declare the application's keys in the prop `clients`.
    *
    * The role gets access only after the check at the end of the deploy, so the application must retry its download.
    *
    * @param name common name of the certificate, which is the application's user in etcd
    * @param role an `IamRole` or `DataAwsIamRole` in the cluster's AWS account, or its name
-   * @throws {UsageError} if a name is invalid, reserved or already granted, or if `tls` is false or has your own files
+   * @throws {UsageError} if a name is invalid, reserved, already granted or not among the `clients`, or if `tls` is
+   * false or has your own files
    */
   grantClient(name: string, role: string | { readonly name: string }): ClientFiles {
     const roleName = typeof role === "object" ? role.name : role;
@@ -246,8 +247,11 @@ export class EtcdCluster extends Construct {
     }
 
     if (!cluster.postDeployCheck && cluster.auth === true) {
+      const omission = cluster.clients
+        ? "a deploy does not apply auth and clients"
+        : "the first deploy does not enable authentication";
       Annotations.of(this).addWarning(
-        `with postDeployCheck: false, the first deploy does not enable authentication: run \`${rollCommand(this)}\` after it`,
+        `with postDeployCheck: false, ${omission}: run \`${rollCommand(this)}\` after it`,
       );
     }
   }

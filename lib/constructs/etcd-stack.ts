@@ -139,7 +139,7 @@ export function addOutputs(scope: Construct, cluster: Cluster, outputs: ClusterO
   const isDone = cluster.auth === true && !TRAITS[cluster.target].rollFinishesDeploy;
   const auth = isDone ? undefined : cluster.auth;
   const produce = (): string =>
-    uncheckedWarning(cluster) + (auth === undefined ? "" : `; ${authReminder(auth, command("roll"))}`);
+    uncheckedWarning(cluster) + (auth === undefined ? "" : `; ${authReminder(cluster, command("roll"))}`);
   new TerraformOutput(scope, "etcd_warning", { value: Lazy.stringValue({ produce }) });
   return output;
 }

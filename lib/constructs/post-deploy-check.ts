@@ -8,6 +8,7 @@ import { accessWarning } from "../project/deploy-warnings";
 import { AUTH_PENDING_VARIABLE, IS_NEW_VARIABLE, OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import { cliCommand } from "./cli-command";
 import { addLocal } from "./hcl-string";
+import { addPlannedClients } from "./planned-clients";
 import { authTrigger, TerraformData } from "./terraform-data";
 
 /**
@@ -66,31 +67,38 @@ export function addPostDeployCheck(
   // Otherwise, the check would advise commands for the cluster in `cluster.yaml`.
   const stack =
     cluster.stackOption === undefined ? [] : ["--stack", `${cluster.name}=${cluster.stackOption}`];
+  const isPending = cluster.auth === true ? addPendingVariable(scope, cluster) : undefined;
+  const clients = addPlannedClients(scope, cluster, isPending);
   const check = new TerraformData(scope, "endpoints", {
     triggersReplace: {
       changes: afterChanges.partition,
       // A removed block is no longer in `depends_on`, and `-target` can replace a member without the check.
       resources: Lazy.stringValue({ produce: () => `${digest()}-\${sha1(jsonencode(${input}.members))}` }),
-      ...(cluster.auth === true ? addPendingTrigger(scope, cluster) : authTrigger(cluster)),
+      ...(isPending === undefined ? authTrigger(cluster) : { auth: `\${${isPending} ? "pending" : "true"}` }),
+      ...clients.trigger,
     },
     provisioners: [
       {
         ...cliCommand(scope, ["verify", "--post-deploy", ...stack]),
-        environment: { [OUTPUTS_VARIABLE]: `\${jsonencode(${input})}`, [IS_NEW_VARIABLE]: `\${${isNew}}` },
+        environment: {
+          [OUTPUTS_VARIABLE]: `\${jsonencode(${input})}`,
+          [IS_NEW_VARIABLE]: `\${${isNew}}`,
+          ...clients.environment,
+        },
       },
     ],
   });
   return addressOf(check);
 }
 
-/** Returns the trigger for `auth: true`, which differs after an apply that has not confirmed authentication. */
-function addPendingTrigger(scope: Construct, { name }: AwsCluster): Record<string, string> {
+/** Returns the Terraform expression for whether this apply leaves the check due for the next deploy. */
+function addPendingVariable(scope: Construct, { name }: AwsCluster): string {
   // An override, because all clusters of a stack share it.
   TerraformStack.of(scope).addOverride(`variable.${AUTH_PENDING_VARIABLE}`, {
     default: "",
     description: "Only for cdktf-etcd, which enables authentication after Terraform has finished",
   });
-  return { auth: `\${var.${AUTH_PENDING_VARIABLE} == "${name}" ? "pending" : "true"}` };
+  return `var.${AUTH_PENDING_VARIABLE} == "${name}"`;
 }
 
 const addressOf = ({ terraformResourceType, friendlyUniqueId }: TerraformResource): string =>

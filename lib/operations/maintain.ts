@@ -20,7 +20,7 @@ import { formatDay, formatTime } from "../common/time";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { deployedOutputs } from "../connection/deployed";
 import { dueForManualRenewal, dueLeaves } from "../pki/due";
-import { authoritiesOf, listCertificates } from "../pki/inventory";
+import { authoritiesOf, listCertificatesInUse } from "../pki/inventory";
 import { reissue } from "../pki/issue";
 import { planPki, type LeafPlan } from "../pki/plan";
 import { rotationOf } from "../pki/rotation-state";
@@ -125,7 +125,7 @@ async function renewCertificates(
   if (!hasManagedPki(cluster)) return { summary: "not managed by cdktf-etcd", isSkipped: true };
 
   const pki = planPki(cluster);
-  const problems = dueForManualRenewal(listCertificates(cluster), pki);
+  const problems = dueForManualRenewal(listCertificatesInUse(cluster), pki);
   const isRotating = rotationOf(pki) !== undefined;
   const copies = isRotating ? undefined : deployment.certificates();
   const due = dueLeaves(pki, copies?.members ?? options.deployed?.members.map(({ name }) => name) ?? []);
@@ -240,9 +240,9 @@ async function verify(dueBy: Date | undefined, options: Options, io: Io): Promis
   for (const { id, title, outcome, results } of report.checks) {
     const findings = (selected: typeof outcome): Diagnostic[] =>
       groupResults(results.filter((result) => result.outcome === selected)).map(
-        ({ subject, reason, remedy = "" }) => ({
+        ({ subject, reason, remedy = "", yaml = [] }) => ({
           message: [title, subject ?? [], reason].flat().join(": "),
-          remedy,
+          remedy: [remedy, ...yaml].join("\n"),
         }),
       );
     problems.push(...findings("failed"));

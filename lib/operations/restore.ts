@@ -88,7 +88,7 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
     context.onStep?.();
     io.onLine("verifying the cluster");
     const checks = { ...connectionTo(options), occasion: "restore", waitMs: DEFAULT_WAIT_MS } as const;
-    const verification = await verifyCluster(checks, io);
+    const verification = await verifyCluster({ ...checks, appliesClients: record.keepsUsers !== true }, io);
 
     const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};
     const denied = results.find(({ permanent }) => permanent);

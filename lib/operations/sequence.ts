@@ -4,12 +4,14 @@ import { checkChecksums } from "../binaries/release-tarball";
 import { requireUnblocked } from "../changes/blocked";
 import { inspectData, type DataFindings } from "../changes/data-guard";
 import { requireReachable } from "../changes/unreachable";
+import { refuseClientProblems } from "../project/clients";
 import { applyQuestion } from "../project/io";
 import { afterFirstDeploy, afterMove } from "./next-steps";
 import { authentication } from "./phases/authentication";
 import { backupFirst } from "./phases/backup-first";
 import { cancelRestore } from "./phases/cancel-restore";
 import { cleanUp } from "./phases/clean-up";
+import { clients } from "./phases/clients";
 import { etcdVersion } from "./phases/etcd-version";
 import { infrastructure } from "./phases/infrastructure";
 import { leavingMembers } from "./phases/leaving-members";
@@ -30,6 +32,7 @@ const PHASES: readonly Phase[] = [
   etcdVersion, // enables or cancels a downgrade
   members, // all other steps: start, join, restart and leave, one member at a time
   cleanUp, // former members, and files that need no restart
+  clients, // after all repairs, and before authentication would lock them out
   authentication, // needs a quorum, and the certificates that the members now have
   openWatches, // restarts the members whose watches have outlived their access
 ];
@@ -58,6 +61,7 @@ export async function change(context: ChangeContext): Promise<ChangeResult> {
   if (options.dryRun) {
     requireUnblocked(plan.survey.clusterState);
     requireReachable(plan.survey.clusterState, options.allowDowntime);
+    refuseClientProblems(plan.phases.flatMap(({ clientProblems = [] }) => clientProblems));
     return { ...plan.changes, nextSteps: [] };
   }
 

@@ -9,6 +9,7 @@ import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { counted } from "../common/messages";
 import { printWarning } from "../common/print";
+import { refuseClientProblems } from "../project/clients";
 import { loadCluster } from "../project/definition-file";
 import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import type { Io } from "../project/io";
@@ -53,7 +54,7 @@ export interface UpResult extends ChangeResult {
   readonly verification?: Verification | undefined;
 }
 
-type ChangeRequest = Pick<ChangeOptions, "command" | "restart" | "endsWatches">;
+type ChangeRequest = Pick<ChangeOptions, "command" | "restart" | "endsWatches" | "appliesClients">;
 
 export type UpIo = Io & VerifyProgress;
 
@@ -69,7 +70,12 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
     const command = quotedCommand(options.dryRun === true ? "up --dry-run" : "up");
     throw new UsageError("`up` does not deploy your own stack", { remedy: `run ${command}` });
   }
-  return deploy(await loadCluster(options), { command: "up", restart: [] }, options, io);
+  return deploy(
+    await loadCluster(options),
+    { command: "up", restart: [], appliesClients: true },
+    options,
+    io,
+  );
 }
 
 /**
@@ -82,7 +88,9 @@ export async function roll({ members = [], ...options }: RollOptions, io: UpIo):
   const cluster = await loadCluster(options);
   // A misspelt name is refused before the lock is taken.
   selectMembers(cluster, members);
-  return deploy(cluster, { command: "roll", restart: members }, options, io);
+  // A restart must not apply an edit of `clients` that nobody has asked for.
+  const appliesClients = members !== "all" && members.length === 0;
+  return deploy(cluster, { command: "roll", restart: members, appliesClients }, options, io);
 }
 
 function headline(cluster: Cluster): string {
@@ -112,6 +120,7 @@ async function deploy(
  * Ends an `up` that has no check.
  *
  * @throws {ExternalError} if `auth` could not be applied
+ * @throws {UsageError} if a client has a problem that only the user can repair
  */
 async function finishUnchecked(
   cluster: Cluster,
@@ -121,17 +130,19 @@ async function finishUnchecked(
 ): Promise<void> {
   const check = checkAfter(result, options);
   let isAuthPending = result.pendingAuth !== undefined;
+  let { clientProblems } = result;
   // Only the members of a new cluster are worth the wait.
   if (check !== undefined && result.pendingAuth?.isNew === true) {
     const enabled = await enableAfterDeploy(check, true, io);
-    isAuthPending = enabled.isAuthPending;
+    ({ isAuthPending, clientProblems } = enabled);
     if (enabled.hasOpenWatches === true) printWarning(openWatchesWarning(restartNeedsDowntime(cluster)));
   }
 
   io.onLine(uncheckedWarning(cluster));
+  refuseClientProblems(clientProblems);
   if (cluster.auth === undefined || !isAuthPending) return;
   throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {
-    remedy: authReminder(cluster.auth, commandFor("roll")),
+    remedy: authReminder(cluster, commandFor("roll")),
   });
 }
 
@@ -185,7 +196,7 @@ export async function verifyChanges(
 
 /** Returns how to connect after a change, and how long to wait; undefined if there is nothing to check. */
 function checkAfter(result: ChangeResult, options: UpOptions): VerifyClusterOptions | undefined {
-  const { outputs: deployed, resources } = result;
+  const { outputs: deployed, resources, appliesClients } = result;
   if (deployed === undefined) return undefined;
 
   const isBooting = resources.some(
@@ -195,5 +206,6 @@ function checkAfter(result: ChangeResult, options: UpOptions): VerifyClusterOpti
   const waitMs = timeLimitMs(limit, result.databaseBytes ?? 0);
 
   const { cluster, stack, user } = options;
-  return { cluster, stack, user, deployed, waitMs, occasion: isRunByTerraform() ? "deploy" : "change" };
+  const occasion = isRunByTerraform() ? "deploy" : "change";
+  return { cluster, stack, user, deployed, waitMs, occasion, appliesClients };
 }

@@ -137,23 +137,29 @@ function earliestExpiry({ certificates = [] }: VerificationReport): Date | undef
   return new Date(Math.min(...certificates.map(({ expiresAt }) => +expiresAt)));
 }
 
-function withTolerances(connection: ClusterConnection, { occasion }: ConnectionOptions): ClusterConnection {
+function withTolerances(connection: ClusterConnection, options: ConnectionOptions): ClusterConnection {
+  const { occasion, appliesClients = false } = options;
   if (connection.expectation === undefined) return connection;
+  const clients = connection.expectation.clients && {
+    ...connection.expectation.clients,
+    toleratesDifferences: occasion !== undefined && !appliesClients,
+    toleratesUndeclared: occasion !== undefined,
+  };
   // The command may be a repair, so problems of the disks must not fail it.
   const tolerances = { isRollPending: occasion === "deploy", toleratesDiskProblems: occasion !== undefined };
-  return { ...connection, expectation: { ...connection.expectation, ...tolerances } };
+  return { ...connection, expectation: { ...connection.expectation, ...tolerances, clients } };
 }
 
 async function notVerifiedError(reason: string, accessAdvice: string, options: ConnectionOptions) {
   const deployed = await (await import("../connection/deployed.js")).deployedOutputs(options);
-  const { auth, postDeployCheck = true } = (await definitionOf(deployed, options)) ?? {};
+  const { auth, clients, postDeployCheck = true } = (await definitionOf(deployed, options)) ?? {};
 
   const remedy = [
     "the resources exist, and only the check is missing",
     `${accessAdvice}; then run the same command again`,
   ];
   // A machine that cannot verify the cluster cannot have applied `auth` either.
-  if (auth !== undefined) remedy.push(authReminder(auth, commandFor("roll")));
+  if (auth !== undefined) remedy.push(authReminder({ auth, clients }, commandFor("roll")));
   if (postDeployCheck) remedy.push("to deploy without the check, set postDeployCheck: false");
 
   return new ExternalError(`cluster ${labelOf(deployed)} is not verified: ${reason}`, {
@@ -174,8 +180,8 @@ async function withPkiCertificates(
   const cluster = await definitionOf(outputs, options);
   if (cluster?.tls?.pkiFolder === undefined) return report;
 
-  const { listCertificates } = await import("../pki/inventory.js");
-  const listed = listCertificates(cluster).flatMap(({ purpose, owner, certificate }) => {
+  const { listCertificatesInUse } = await import("../pki/inventory.js");
+  const listed = listCertificatesInUse(cluster).flatMap(({ purpose, owner, certificate }) => {
     // The report already has the certificates that the members actually serve.
     const isOfMember = purpose === "server" || purpose === "peer" || purpose === "gateway";
     if (certificate === undefined || isOfMember) return [];

@@ -32,11 +32,12 @@ export function dueLeaves(pki: Pki, members: readonly string[]): LeafPlan[] {
  */
 export function dueForManualRenewal(
   listed: readonly ListedCertificate[],
-  { advice, now }: Pki,
+  { advice, now, clients }: Pki,
 ): Diagnostic[] {
   return listed.flatMap(({ certificate, certFile, purpose, owner, problems }) => {
     const isApplication = purpose === "client" && owner !== OPERATOR;
-    const remedy = `${advice.renew(owner)}, and give ${owner} its new files; if ${owner} is no longer used, delete its files`;
+    const remove = clients === undefined ? "delete its files" : "delete its entry in clients";
+    const remedy = `${advice.renew(owner)}, and give ${owner} its new files; if ${owner} is no longer used, ${remove}`;
     if (isApplication && certificate === undefined) {
       return { message: problems[0]?.message ?? certFile, remedy };
     }

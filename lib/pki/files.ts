@@ -1,4 +1,5 @@
 /** Writes certificates and keys: each file appears complete or not at all, with the right mode for any umask. */
+import { randomBytes } from "node:crypto";
 import {
   chmodSync,
   constants,
@@ -24,6 +25,9 @@ import type { Pki } from "./plan";
 const KEY_MODE = 0o600;
 const CERTIFICATE_MODE = 0o644;
 const FOLDER_MODE = 0o700;
+
+/** Random bytes in a password. As hexadecimal digits, they stay below bcrypt's limit of 72 characters. */
+const PASSWORD_BYTES = 24;
 
 /** How long to wait for the lock on the cluster's folder in `pki/`. A command holds it for about a second. */
 const LOCK_WAIT = { timeoutMs: 30_000, intervalMs: 50 };
@@ -97,6 +101,15 @@ export function replaceLeaf(files: KeyPairFiles, pem: PemPair): void {
   explainErrors(() => makeFolder(dirname(files.keyFile)));
   replacePem(files.keyFile, pem.key);
   replacePem(files.certFile, pem.certificate);
+}
+
+/** Writes a random password, unless the file exists: an application may already use that password. */
+export function createPassword(path: string): void {
+  if (existsSync(path)) return;
+  explainErrors(() => {
+    makeFolder(dirname(path));
+    replaceFile(path, `${randomBytes(PASSWORD_BYTES).toString("hex")}\n`, KEY_MODE);
+  });
 }
 
 /** Atomically writes a PEM file, with mode 0644 for certificates (`.crt`) and 0600 for keys. */

@@ -77,13 +77,25 @@ export function applicationLeaves(pki: Pki): LeafPlan[] {
 
 /** Returns the settings, such as file paths, with which to issue or renew a client certificate for `owner`. */
 export function clientLeaf(
-  { layout, projectDir }: Pick<Pki, "layout" | "projectDir">,
+  { layout, projectDir, clients }: Pick<Pki, "layout" | "projectDir"> & Partial<Pick<Pki, "clients">>,
   owner: string,
 ): LeafPlan {
   const file = readPemFile(layout.client(owner).certFile, undefined, projectDir);
   const [certificate] = isPemFile(file) ? certificatesIn(file.content) : [];
+  if (certificate === undefined) return clientPlan(layout, owner, clients?.[owner]?.password !== true);
   // If the existing certificate was issued without a common name, the new one has none either.
-  return clientPlan(layout, owner, certificate?.subject !== `OU=${owner}`);
+  return clientPlan(layout, owner, certificate.subject !== `OU=${owner}`);
+}
+
+/** Returns the specifications of the certificates that declared clients do not have on this machine. */
+export function missingClientLeaves(pki: Pki): LeafPlan[] {
+  const { layout, clients = {} } = pki;
+  // The comparison of the clients reports the name of a former member.
+  const isMissing = (name: string): boolean =>
+    !fileExists(layout.client(name).certFile, pki) && !fileExists(layout.server(name).certFile, pki);
+  return Object.keys(clients)
+    .filter(isMissing)
+    .map((name) => clientLeaf(pki, name));
 }
 
 export function fileExists(file: string, { projectDir }: Pki): boolean {
@@ -150,6 +162,15 @@ export function listCertificates(cluster: Cluster, options: PkiOptions = {}): Li
     return listed(leaf.owner, leaf.purpose, examineLeaf(leaf, authority, pki), authority);
   });
   return [...cas, ...leaves];
+}
+
+/** Like {@link listCertificates}, but without those of applications that `clients` does not declare, or no longer. */
+export function listCertificatesInUse(cluster: Cluster, options: PkiOptions = {}): ListedCertificate[] {
+  const { clients } = cluster;
+  return listCertificates(cluster, options).filter(
+    ({ purpose, owner }) =>
+      clients === undefined || purpose !== "client" || owner === OPERATOR || Object.hasOwn(clients, owner),
+  );
 }
 
 function factsOf(certificate: X509Certificate, authority: Authority, { now }: Pki): CertificateFacts {

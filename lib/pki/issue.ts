@@ -20,6 +20,7 @@ import {
   type Leaf,
 } from "./examine";
 import {
+  createPassword,
   finishAuthority,
   recordDeployment,
   removeAbandoned,
@@ -36,6 +37,7 @@ import {
   fileExists,
   hasExpired,
   isAbsent,
+  missingClientLeaves,
   planesInUse,
 } from "./inventory";
 import { createAuthority, createLeaf, validityFrom, type Signer } from "./make-certificate";
@@ -68,17 +70,19 @@ export interface PkiWriteOptions extends PkiOptions {
 
 /**
  * Issues the missing or invalid certificates of the members and the operator, first creating the client and peer CAs if
- * there are none. Existing CAs are never replaced. Safe to rerun after an interruption, and to run concurrently.
+ * there are none. Also creates the missing certificates of `clients`, with their passwords. Existing CAs are never
+ * replaced. Safe to rerun after an interruption, and to run concurrently.
  *
  * @throws {UsageError} if `cdktf-etcd pki` does not manage the certificates of this cluster
  * @throws {ExternalError} if a CA is incomplete, or its key is needed and missing; nothing was changed in this case
  */
 export async function ensurePki(cluster: Cluster, options: PkiWriteOptions = {}): Promise<PkiStep[]> {
   const pki = planPki(cluster, options);
-  return issueAll(pki, { leaves: pki.leaves, replaceValid: false, createMissingCas: true }, options);
+  const leaves = [...pki.leaves, ...missingClientLeaves(pki)];
+  return issueAll(pki, { leaves, replaceValid: false, createMissingCas: true }, options);
 }
 
-/** Returns the certificate changes that {@link ensurePki} would make, as a dry run. Throws the same errors. */
+/** Returns the changes that {@link ensurePki} would make, other than for `clients`. Throws the same errors. */
 export function previewPki(cluster: Cluster): PkiChange[] {
   const pki = planPki(cluster);
   const work = { leaves: pki.leaves, replaceValid: false, createMissingCas: true };
@@ -287,11 +291,18 @@ export async function issueWithLock(pki: Pki, work: Work, options: PkiWriteOptio
     options.signal?.throwIfAborted();
     if (mustIssue(leaf, work)) {
       const change = changeOf(leaf, pki);
+      // The password comes first, so that a killed run leaves no certificate without it.
+      if (change.kind === "created" && needsPassword(leaf.plan, pki)) {
+        createPassword(join(pki.projectDir, pki.layout.passwordFile(leaf.plan.owner)));
+      }
       take({ ...change, endsAt: await writeLeaf(leaf.plan, authorities[leaf.plan.plane].signer, pki) });
     } else take(keep(leaf, pki));
   }
   return steps;
 }
+
+const needsPassword = ({ purpose, owner }: LeafPlan, { clients }: Pki): boolean =>
+  purpose === "client" && clients?.[owner]?.password === true;
 
 /** Whether issuing this certificate would give a client and a member the same name, and so the same etcd user. */
 function sharesName({ purpose, owner }: LeafPlan, pki: Pki): boolean {

@@ -1,6 +1,7 @@
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { Cluster, Member, Target } from "../cluster/cluster";
+import type { Clients } from "../cluster/definition-clients";
 import {
   deploymentOf,
   MEMBER_CERTIFICATES,
@@ -62,6 +63,8 @@ export interface Pki {
   readonly layout: PkiLayout;
   readonly authorities: Readonly<Record<Plane, AuthorityPlan>>;
   readonly memberNames: readonly string[];
+  /** The `clients` of the definition; undefined without that key. */
+  readonly clients: Clients | undefined;
   /** Specifications of the members' certificates, and of the operator's client certificate. */
   readonly leaves: readonly LeafPlan[];
 }
@@ -93,6 +96,7 @@ export function planPki(cluster: Cluster, options: PkiOptions = {}): Pki {
     advice: pkiAdvice(cluster),
     layout,
     memberNames: cluster.members.map(({ name }) => name),
+    clients: cluster.clients,
     authorities: {
       client: { ...layout.clientCa, plane: "client", commonName: `etcd client CA of ${clusterName}` },
       peer: { ...layout.peerCa, plane: "peer", commonName: `etcd peer CA of ${clusterName}` },

@@ -5,7 +5,7 @@ import { timeUntil } from "../x509/facts";
 import { isPemFile, readPemFile, type FileProblem } from "../x509/files";
 import { pkiAdvice, UPDATE_PKI } from "./advice";
 import { examineLeaf, modeProblems, type Authority, type Leaf } from "./examine";
-import { authoritiesOf, listCertificates, planesInUse } from "./inventory";
+import { authoritiesOf, listCertificatesInUse, planesInUse } from "./inventory";
 import { planPki, type Pki, type PkiOptions } from "./plan";
 import { rotationOf } from "./rotation-state";
 
@@ -82,7 +82,7 @@ export function leafProblems({ problems }: Leaf, { advice }: Pki): FileProblem[]
  */
 export function pkiWarnings(cluster: Cluster, options: PkiOptions = {}): Diagnostic[] {
   if (!hasManagedPki(cluster)) return [];
-  return listCertificates(cluster, options).flatMap(({ certificate, certFile, purpose, owner }) => {
+  return listCertificatesInUse(cluster, options).flatMap(({ certificate, certFile, purpose, owner }) => {
     if (certificate?.expiresSoon !== true || certificate.daysLeft < 0) return [];
     const { notAfter, endsWithCa } = certificate;
     const message = `${certFile} expires in ${timeUntil(notAfter, options.now ?? new Date())}, on ${formatDay(notAfter)}`;

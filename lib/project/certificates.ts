@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import type { Cluster } from "../cluster/cluster";
 import { pkiLayout } from "../cluster/pki-layout";
 import { labelOf, TRAITS } from "../cluster/traits";
-import { ExternalError } from "../common/errors";
+import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { counted } from "../common/messages";
 import type { Progress } from "../common/print";
 import { DAY_MS, humanizeDuration } from "../common/time";
@@ -19,7 +19,7 @@ const MIN_NIGHTLY_LIFETIME_MS = 6 * DAY_MS;
 
 /**
  * Creates missing certificates in `pki/`, reissues expired or invalid ones, and fixes the file mode of keys. Does
- * nothing if the user provides the certificates.
+ * nothing if the user provides the certificates, and leaves those of `clients` to {@link ensureClientCertificates}.
  *
  * @returns the paths of the changed certificates and keys; in a dry run, of those that would change
  * @throws {ExternalError} if the key of a CA is needed, but missing
@@ -43,11 +43,51 @@ export async function ensureCertificates(
   // missing file that it has to upload.
   if (isWithoutCaKeys(cluster) && validatePki(cluster).some(({ kind }) => kind === "missing")) return [];
 
-  const changes = dryRun ? previewPki(cluster) : await ensurePki(cluster, { signal });
+  const changes = dryRun
+    ? previewPki(cluster)
+    : await ensurePki({ ...cluster, clients: undefined }, { signal });
   summarize(cluster, changes, dryRun).forEach(onLine);
   return changes
     .filter(({ kind }) => kind !== "kept")
     .map(({ kind, certFile }) => (kind === "restricted" ? certFile.replace(/\.crt$/, ".key") : certFile));
+}
+
+/**
+ * Creates the missing certificates of `clients`, with their passwords. A failure is only a warning: it must not block a
+ * repair, and the files of an application need not be on every machine that deploys.
+ *
+ * @returns the paths of the new certificates; in a dry run, of those that would be created
+ */
+export async function ensureClientCertificates(
+  cluster: Cluster,
+  { dryRun = false }: { readonly dryRun?: boolean | undefined },
+  { signal, onLine }: Progress,
+): Promise<readonly string[]> {
+  if (cluster.clients === undefined) return [];
+  const { missingClientLeaves } = await import("../pki/inventory.js");
+  const { issueLeaves } = await import("../pki/issue.js");
+  const { planPki } = await import("../pki/plan.js");
+
+  const pki = planPki(cluster);
+  const leaves = missingClientLeaves(pki);
+  if (leaves.length === 0) return [];
+
+  const count = counted(leaves.length, "client certificate");
+  const warn = (reason: string): string[] => {
+    onLine(`warning: cannot create ${count}: ${reason}\n  ${pki.advice.init} on a machine with the CA keys`);
+    return [];
+  };
+  const { certFile, keyFile } = pki.layout.clientCa;
+  if (existsSync(certFile) && !existsSync(keyFile)) return warn(`${keyFile} not found`);
+
+  try {
+    if (!dryRun) await issueLeaves(pki, leaves, { signal });
+  } catch (error) {
+    if (!(error instanceof CdktfEtcdError)) throw error;
+    return warn(error.message);
+  }
+  onLine(`${dryRun ? "would create" : "created"} ${count} in ${pki.layout.folder}/clients`);
+  return leaves.map((leaf) => leaf.certFile);
 }
 
 /** Whether this is an AWS cluster whose CA certificates are in `pki/` without their private keys, as in CI. */

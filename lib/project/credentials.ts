@@ -242,11 +242,13 @@ function warnAboutExpiry(
 }
 
 /**
- * Reads a password from the first line of the `--password-file`. A file is used because every user of the machine can
- * see command line arguments.
+ * Reads a password from the first line of a file. A file is used because every user of the machine can see command
+ * line arguments.
+ *
+ * @param origin how errors name the source of the path
  */
-export function readPassword(file: string): string {
-  const [password = ""] = readInputText(file, `--password-file ${file}`).split(/[\r\n]/, 1);
+export function readPassword(file: string, origin = "--password-file"): string {
+  const [password = ""] = readInputText(file, `${origin} ${file}`).split(/[\r\n]/, 1);
   if (password !== "") return password;
-  throw new UsageError(`--password-file: the first line of ${inputName(file)} is empty`);
+  throw new UsageError(`${origin}: the first line of ${inputName(file)} is empty`);
 }

@@ -1,11 +1,18 @@
 import { lstatSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
+import { gunzipSync } from "node:zlib";
 import { stackId, type Cluster, type ClusterIdentity } from "../cluster/cluster";
+import type { Clients } from "../cluster/definition-clients";
 import { labelOf } from "../cluster/traits";
 import { addToRunContext, DEFAULT_DEFINITION_FILE } from "../common/advice";
 import { CdktfEtcdError, tryOrUndefined, UsageError } from "../common/errors";
 import { readInputText } from "../common/read-input";
-import { STACK_ID_VARIABLE } from "../terraform/deploy-variables";
+import {
+  CLIENTS_VARIABLE,
+  isRunByTerraform,
+  OUTPUTS_VARIABLE,
+  STACK_ID_VARIABLE,
+} from "../terraform/deploy-variables";
 import { stateDirOf } from "./folders";
 import { readLocalRecord } from "./local-record";
 
@@ -40,7 +47,7 @@ export async function loadCluster(options: DefinitionOptions, alternative?: stri
   const file = definitionFile(options);
   if (options.stack !== undefined) {
     if (options.cluster !== undefined) throw new UsageError("--stack cannot be combined with --cluster");
-    return (await import("./stack-file.js")).readStackFile(options.stack);
+    return withPlannedClients((await import("./stack-file.js")).readStackFile(options.stack), file);
   }
 
   const text = readDefinition(options, alternative);
@@ -52,7 +59,30 @@ export async function loadCluster(options: DefinitionOptions, alternative?: stri
     readMembers: (path) => readMembers(besideDefinition(file, path)),
   });
   requireSameStack(cluster, file);
-  return cluster.target === "aws" ? { ...cluster, stackName: stackId(cluster) } : cluster;
+  return withPlannedClients(
+    cluster.target === "aws" ? { ...cluster, stackName: stackId(cluster) } : cluster,
+    file,
+  );
+}
+
+/**
+ * Replaces `clients` with those of Terraform's plan, if a provisioner runs this command. The user has approved only
+ * those, and may have edited the definition since.
+ */
+function withPlannedClients(cluster: Cluster, file: string): Cluster {
+  if (!isRunByTerraform() && !process.env[OUTPUTS_VARIABLE]) return cluster;
+
+  const planned = process.env[CLIENTS_VARIABLE];
+  if (planned === undefined) return { ...cluster, clients: undefined };
+  if (cluster.auth !== true) {
+    throw new UsageError(`cannot apply the clients: ${file} has changed since the plan`, {
+      remedy: "deploy again",
+    });
+  }
+  return {
+    ...cluster,
+    clients: JSON.parse(gunzipSync(Buffer.from(planned, "base64")).toString()) as Clients,
+  };
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Warnings about a deploy that does not verify the cluster, or may be unable to. */
 import { networkInterfaces } from "node:os";
-import type { ClusterIdentity } from "../cluster/cluster";
+import type { Cluster, ClusterIdentity } from "../cluster/cluster";
 import { contains, parseCidr, parseIpv4 } from "../cluster/ipv4";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { labelOf } from "../cluster/traits";
@@ -24,9 +24,15 @@ function isInClientRange({ aws }: ClusterOutputs): boolean {
 export const uncheckedWarning = (cluster: ClusterIdentity): string =>
   `cluster ${labelOf(cluster)} is not verified, because postDeployCheck is false`;
 
-/** Returns the advice to apply `auth` with `roll`, after a deploy that does not connect to the members. */
-export const authReminder = (auth: boolean, rollCommand: string): string =>
-  `if authentication is still ${auth ? "off, enable" : "on, disable"} it with \`${rollCommand}\` on a machine that can connect to the members`;
+/** Returns the advice to apply `auth` and `clients` with `roll`, after a deploy that does not connect to the members. */
+export function authReminder(
+  { auth, clients }: Pick<Cluster, "auth" | "clients">,
+  rollCommand: string,
+): string {
+  const how = `with \`${rollCommand}\` on a machine that can connect to the members`;
+  if (clients !== undefined) return `apply auth and clients ${how}`;
+  return `if authentication is still ${auth === true ? "off, enable" : "on, disable"} it ${how}`;
+}
 
 /** Returns a warning if this computer probably cannot reach the members on AWS to verify them after a deploy. */
 export function accessWarning(outputs: ClusterOutputs): string | undefined {

@@ -9,6 +9,9 @@ export const OUTPUTS_VARIABLE = "CDKTF_ETCD_OUTPUTS";
 /** Environment variable that is `true` for the check at the end of the deploy that creates the cluster. */
 export const IS_NEW_VARIABLE = "CDKTF_ETCD_IS_NEW";
 
+/** Environment variable with the `clients` that Terraform's plan has shown: JSON, compressed with gzip, in base64. */
+export const CLIENTS_VARIABLE = "CDKTF_ETCD_CLIENTS";
+
 /** Environment variable that sets how long the health check at the end of a deploy waits for a healthy cluster. */
 export const TIMEOUT_VARIABLE = "CDKTF_ETCD_TIMEOUT";
 
@@ -29,8 +32,9 @@ export const STACK_ID_VARIABLE = "CDKTF_ETCD_STACK_ID";
 export const isRunByTerraform = (): boolean => process.env[TRIGGER_VARIABLE] !== undefined;
 
 /**
- * Terraform variable with the name of a cluster whose authentication may still be off. The check does nothing under our
- * own commands, so they set this, and the next `cdktf deploy` runs the check even if nothing else has changed.
+ * Terraform variable with the name of a cluster whose authentication may still be off, or whose users may differ from
+ * `clients`. The check does nothing under our own commands, so they set this, and the next `cdktf deploy` runs the
+ * check even if nothing else has changed.
  */
 export const AUTH_PENDING_VARIABLE = "cdktf_etcd_auth_pending";
 

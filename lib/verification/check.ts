@@ -1,3 +1,4 @@
+import type { ClientsState } from "../access/clients";
 import {
   isAboutUser,
   type Answer,
@@ -54,6 +55,8 @@ export interface Finding {
   readonly reason: string;
   /** What the operator should do about the finding. */
   readonly remedy?: string | undefined;
+  /** Lines of YAML that follow the remedy, for the user to copy. @default - none */
+  readonly yaml?: readonly string[] | undefined;
   /** Whether this failure is permanent, so that `waitUntilHealthy` gives up instead of retrying. */
   readonly permanent?: boolean | undefined;
 }
@@ -119,6 +122,8 @@ export interface CheckContext extends HashOptions, ProbeOptions {
   readonly namedChecks?: readonly string[] | undefined;
   /** Each endpoint's replies to etcd's Status and MemberList requests. Resolves once all have succeeded or failed. */
   readonly facts: Promise<readonly MemberFacts[]>;
+  /** Reads all users from a member. The checks share the first call's result, because it takes many requests. */
+  readonly users: (member: MemberClient) => Promise<ClientsState>;
   readonly keys: TemporaryKeys;
   /** The prefix of all keys that the checks write; ends with a slash. */
   readonly keyPrefix: string;
@@ -151,6 +156,15 @@ interface RespondingMember {
 /** Returns the endpoint and status of each member whose status request succeeded. */
 export function respondingMembers(facts: readonly MemberFacts[]): RespondingMember[] {
   return facts.flatMap(({ endpoint, status }) => (status.ok ? [{ endpoint, status: status.value }] : []));
+}
+
+/** Returns the client of a responding member that is not a learner, because learners reject most requests. */
+export function votingMember(
+  responding: readonly RespondingMember[],
+  { members }: CheckContext,
+): MemberClient | undefined {
+  const voter = responding.find(({ status }) => !status.isLearner);
+  return members.find(({ endpoint }) => endpoint === voter?.endpoint)?.client;
 }
 
 /** Whether the members report more than one cluster ID, in which case comparing their state is meaningless. */

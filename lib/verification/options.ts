@@ -1,3 +1,4 @@
+import type { WantedClient } from "../access/clients";
 import type { Address, EndpointProblem, ProblemKind, TlsOptions, UserCredentials } from "../client";
 import { UsageError, type Diagnostic } from "../common/errors";
 
@@ -181,6 +182,8 @@ export interface ClusterExpectation {
   readonly memberUsers?: readonly string[] | undefined;
   /** Whether etcd authentication should be enabled (`true`) or disabled (`false`). @default - not compared */
   readonly auth?: boolean | undefined;
+  /** @internal What the definition says about applications. @default - their users are not compared */
+  readonly clients?: ClientsExpectation | undefined;
   /** Whether `cdktf-etcd roll` only restarts a member with `--allow-downtime`. For advice. @default false */
   readonly restartNeedsDowntime?: boolean | undefined;
   /** Whether a RAM disk or a nearly full disk is only a warning. @default false */
@@ -199,6 +202,18 @@ export interface ClusterExpectation {
    * @default - the certificate in `tls`, if it has no common name
    */
   readonly gatewayClient?: (() => Pick<TlsOptions, "cert" | "key"> | undefined) | undefined;
+}
+
+/** @internal The `clients` of a definition, and how to report a difference. */
+export interface ClientsExpectation {
+  /** Returns the declared clients, for which it reads their files; undefined without the key `clients`. */
+  readonly declared: (() => readonly WantedClient[]) | undefined;
+  /** Names of the users of administrators and members. */
+  readonly ours: readonly string[];
+  /** Whether a declared user that differs from its entry is only a warning. */
+  readonly toleratesDifferences: boolean;
+  /** Whether a user that no definition has declared is only a warning. */
+  readonly toleratesUndeclared: boolean;
 }
 
 /**

@@ -42,6 +42,8 @@ export interface CheckResult {
   readonly endpoint: string | undefined;
   readonly reason: string;
   readonly remedy: string | undefined;
+  /** Lines of YAML that follow the remedy, to copy into the definition. @default - none */
+  readonly yaml?: readonly string[] | undefined;
   /** Whether the health check failed in a way that waiting and retrying cannot fix. */
   readonly permanent: boolean;
 }

@@ -1,3 +1,4 @@
+import { readClients, type ClientsState } from "../access/clients";
 import { isAboutUser, isOutOfReach, untilAborted } from "../client";
 import { UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
@@ -164,12 +165,14 @@ export function selectChecks({ checks = "all", skip = [] }: VerifyOptions): Chec
 function startRequests(session: Session, options: VerifyOptions): CheckContext {
   const members = session.members.map((client) => askMember(client, session, options));
   const namedChecks = options.checks === "all" ? undefined : options.checks;
+  let users: Promise<ClientsState> | undefined;
 
   return {
     members,
     namedChecks,
     expectation: options.expectation,
     facts: Promise.all(members.map(factsOf)),
+    users: (member) => (users ??= readClients(member)),
     keys: new TemporaryKeys(session.probeOptions.callTimeoutMs),
     keyPrefix: randomKeyPrefix(),
     ...session.probeOptions,
@@ -202,9 +205,9 @@ async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> 
 }
 
 function resultOf(finding: Finding, { expectation }: CheckContext): CheckResult {
-  const { outcome, kind, endpoint, reason, remedy, permanent = false } = finding;
+  const { outcome, kind, endpoint, reason, remedy, yaml, permanent = false } = finding;
   const member = expectation === undefined ? undefined : endpoint?.label;
-  return { outcome, kind, member, endpoint: endpoint?.url, reason, remedy, permanent };
+  return { outcome, kind, member, endpoint: endpoint?.url, reason, remedy, ...(yaml && { yaml }), permanent };
 }
 
 /**

@@ -39,10 +39,13 @@ export function definitionJsonSchema(source = "lib/cluster/definition.ts"): Json
 
 /** Adds the comments on the keys of `type` to the schema of the same keys. */
 function describe(schema: JsonSchema, type: ts.Type, checker: ts.TypeChecker): JsonSchema {
-  const { properties, items, anyOf } = schema;
+  const { properties, items, additionalProperties, anyOf } = schema;
   const alternatives = type.isUnion() ? type.types : [type];
   const itemType = alternatives
     .map((each) => checker.getIndexTypeOfType(each, ts.IndexKind.Number))
+    .find(Boolean);
+  const entryType = alternatives
+    .map((each) => checker.getIndexTypeOfType(each, ts.IndexKind.String))
     .find(Boolean);
   const describeKey = (key: string, inner: JsonSchema): JsonSchema => {
     const symbol = alternatives.map((each) => each.getProperty(key)).find(Boolean)!;
@@ -56,6 +59,8 @@ function describe(schema: JsonSchema, type: ts.Type, checker: ts.TypeChecker): J
       ),
     }),
     ...(items && itemType && { items: describe(items, itemType, checker) }),
+    ...(typeof additionalProperties === "object" &&
+      entryType && { additionalProperties: describe(additionalProperties, entryType, checker) }),
     ...(anyOf && { anyOf: anyOf.map((inner) => describe(inner, type, checker)) }),
   };
 }

@@ -34,11 +34,11 @@ export function declare(program: CliCommand): void {
   const command = (usage: string, description: string, examples: readonly string[]): CliCommand =>
     pki.command(usage).description(description).examples(examples).commonOptions("cluster", "stack");
 
-  command("init", "Create all missing certificates: two CAs, and those of the members and the operator", [
-    "pki init",
-    "pki init --cluster examples/single.yaml",
-    "pki init --stack cdktf.out/stacks/platform",
-  ]).runs((signal, options: DefinitionOptions) => init(options, signal));
+  command(
+    "init",
+    "Create all missing certificates: two CAs, and those of the members, the operator and the clients",
+    ["pki init", "pki init --cluster examples/single.yaml", "pki init --stack cdktf.out/stacks/platform"],
+  ).runs((signal, options: DefinitionOptions) => init(options, signal));
 
   command("issue [member...]", "Create certificates for members or applications", [
     "pki issue etcd-0",
@@ -107,6 +107,11 @@ async function init(options: DefinitionOptions, signal: AbortSignal): Promise<vo
     );
   }
   pkiWarnings(cluster).forEach(printWarning);
+
+  const { refuseClientProblems, wantedClients } = await import("../../project/clients.js");
+  refuseClientProblems(
+    wantedClients(cluster).flatMap(({ name, problem }) => (problem ? { name, ...problem } : [])),
+  );
 }
 
 interface IssueOptions extends DefinitionOptions {

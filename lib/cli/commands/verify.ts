@@ -46,7 +46,7 @@ export function declare(program: CliCommand): void {
     .addOption(
       new Option(
         "--post-deploy",
-        "for Terraform: implies --wait, ignores ETCDCTL_* variables, and enables authentication",
+        "for Terraform: implies --wait, ignores ETCDCTL_* variables, applies clients, and enables authentication",
       )
         .conflicts("endpoints")
         .hideHelp(),
@@ -54,7 +54,10 @@ export function declare(program: CliCommand): void {
     .runs((signal, options: VerifyCommandOptions) => verify(options, signal));
 }
 
-interface VerifyCommandOptions extends Omit<VerifyClusterOptions, "checks" | "skip" | "waitMs" | "occasion"> {
+interface VerifyCommandOptions extends Omit<
+  VerifyClusterOptions,
+  "checks" | "skip" | "waitMs" | "occasion" | "appliesClients"
+> {
   readonly postDeploy?: boolean | undefined;
   /** The duration of `--wait`; `true` if the option has no value. */
   readonly wait?: string | true | undefined;
@@ -99,7 +102,7 @@ async function parseAndVerify(options: VerifyCommandOptions, signal: AbortSignal
   if (options.postDeploy !== true) return verifyCluster(parsed, io);
 
   const { enableAfterDeploy } = await import("../../operations/auth/after-deploy.js");
-  const afterDeploy = { ...parsed, occasion: "deploy" } as const;
+  const afterDeploy = { ...parsed, occasion: "deploy", appliesClients: true } as const;
   const { waitMs } = await enableAfterDeploy(afterDeploy, process.env[IS_NEW_VARIABLE] === "true", io);
   return verifyCluster({ ...afterDeploy, waitMs }, io);
 }

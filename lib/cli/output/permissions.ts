@@ -48,6 +48,10 @@ function stepLine(step: AccessStep): string {
       return line("set", `password of user ${name}`);
     case "user-role":
       return line("granted", `role ${step.role} to user ${name}`);
+    case "revoke-role":
+      return line("revoked", `role ${step.role} from user ${name}`);
+    case "delete-role":
+      return line("deleted", `role ${step.role}`);
     case "delete-user":
       return line("deleted", `user ${name}`);
     case "permission": {

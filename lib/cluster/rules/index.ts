@@ -1,5 +1,6 @@
 import { awsRules } from "./aws";
 import { awsNetworkRules } from "./aws-network";
+import { clientRules } from "./clients";
 import { etcdRules } from "./etcd";
 import { expressionRules } from "./expressions";
 import { memberRules } from "./members";
@@ -11,6 +12,7 @@ import { sshRules } from "./ssh";
 export const RULES: readonly Rule[] = [
   ...memberRules,
   ...etcdRules,
+  ...clientRules,
   ...awsNetworkRules,
   ...awsRules,
   ...sshRules,

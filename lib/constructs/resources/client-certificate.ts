@@ -19,7 +19,7 @@ import { decryptStatement } from "./member-role";
  */
 const ROLE_NAME = /^[\w+=,.@-]{1,64}$|\$\{(?!aws_security_group\.|.*\.arn\}$)/;
 
-/** S3 URLs of an application's PEM files, for `aws s3 cp`. */
+/** S3 URLs of an application's files, for `aws s3 cp`. */
 export interface ClientFiles {
   /** S3 URL of the CA certificate with which the client verifies the members: `s3://BUCKET/clients/NAME/ca.crt`. */
   readonly caUrl: string;
@@ -27,6 +27,8 @@ export interface ClientFiles {
   readonly certUrl: string;
   /** The application's private key: `s3://BUCKET/clients/NAME/client.key`. */
   readonly keyUrl: string;
+  /** For a client with `password: true`: `s3://BUCKET/clients/NAME/password`. @default - it has no password */
+  readonly passwordUrl?: string;
 }
 
 interface ClientProps {
@@ -54,6 +56,12 @@ export function addClientCertificate(
     throw new UsageError(`the client name ${clientName} is reserved for an administrator or a member`);
   }
 
+  if (cluster.clients !== undefined && !Object.hasOwn(cluster.clients, clientName)) {
+    throw new UsageError(`grantClient: ${clientName} is not among the clients, so etcd would deny it`, {
+      remedy: "declare it in the prop clients, or remove this call",
+    });
+  }
+
   if (typeof roleName !== "string" || !ROLE_NAME.test(resolveTokens(parent, roleName))) {
     throw new UsageError(`the name of an IAM role is required, got ${quote(roleName)}`, {
       remedy: "pass the role or its name, not its ARN",
@@ -70,13 +78,18 @@ export function addClientCertificate(
   const { certFile, keyFile } = layout.client(clientName);
   const prefix = clientPrefix(clientName);
 
-  const lacksLocalKey = !existsSync(keyFile);
-  const files = { "ca.crt": layout.clientCa.certFile, "client.crt": certFile, "client.key": keyFile };
+  const hasPassword = cluster.clients?.[clientName]?.password === true;
+  const files = {
+    "ca.crt": layout.clientCa.certFile,
+    "client.crt": certFile,
+    "client.key": keyFile,
+    ...(hasPassword && { password: layout.passwordFile(clientName) }),
+  };
   for (const [name, file] of Object.entries(files)) {
     addTlsObject(scope, name.replace(".", "_"), storage, {
       key: `${prefix}${name}`,
       file,
-      lacksLocalKey,
+      lacksLocalKey: !existsSync(name === "password" ? file : keyFile),
       postcondition: [
         {
           condition: `\${self.source_hash != "${NOT_FOUND}"}`,
@@ -102,5 +115,10 @@ export function addClientCertificate(
   if (check !== undefined) policy.dependsOn = [check];
 
   const folder = `s3://${storage.bucketName}/${prefix}`;
-  return { caUrl: `${folder}ca.crt`, certUrl: `${folder}client.crt`, keyUrl: `${folder}client.key` };
+  return {
+    caUrl: `${folder}ca.crt`,
+    certUrl: `${folder}client.crt`,
+    keyUrl: `${folder}client.key`,
+    ...(hasPassword && { passwordUrl: `${folder}password` }),
+  };
 }

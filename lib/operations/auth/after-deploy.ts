@@ -1,16 +1,24 @@
+import type { ClientProblem } from "../../access/compare-clients";
 import { deleteWatchMark, readWatchMark } from "../../access/watch-mark";
 import { membersWithWatches } from "../../changes/open-watches";
 import { ClusterClient, settle, type ClusterClientOptions } from "../../client";
+import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { clientOptions } from "../../connection/connect";
 import { deployedOutputs } from "../../connection/deployed";
-import { definitionOf } from "../../project/definition-file";
+import { ensureClientCertificates } from "../../project/certificates";
+import { definitionFile, definitionOf } from "../../project/definition-file";
+import type { Io } from "../../project/io";
+import { CLIENTS_VARIABLE } from "../../terraform/deploy-variables";
 import { runChecks, withConnection, type VerifyClusterOptions, type VerifyProgress } from "../verify";
-import { enableUnasked } from "./authentication";
+import { enableUnasked, wouldLockOut } from "./authentication";
+import { applyClients, reviewChanges } from "./clients";
 
 export interface AfterDeploy {
   /** Whether the definition wants authentication, but no leader has responded. */
   readonly isAuthPending: boolean;
+  /** The clients that only the user can repair. @default - none */
+  readonly clientProblems?: readonly ClientProblem[] | undefined;
   /** Whether the mark for open watches remains. @default false */
   readonly hasOpenWatches?: boolean;
   /** How long the check that follows may wait: not at all if the members have missed that time already. */
@@ -18,19 +26,32 @@ export interface AfterDeploy {
 }
 
 /**
- * The step before the check of a deploy: waits for members that may still be booting, and enables authentication if the
- * definition wants it.
+ * The step before the check of a deploy: waits for members that may still be booting, applies `clients`, and enables
+ * authentication if the definition wants it.
  *
  * @param isNew whether this run has created the cluster
+ * @param io has no `ask` under Terraform, whose approval is the consent to the changes of clients
  * @throws {ExternalError} if enabling it needs consent, or the operator's key is missing
  */
 export async function enableAfterDeploy(
   options: VerifyClusterOptions,
   isNew: boolean,
-  io: VerifyProgress,
+  io: VerifyProgress & Partial<Pick<Io, "ask">>,
 ): Promise<AfterDeploy> {
   const cluster = await definitionOf(await deployedOutputs(options), options);
+  if (cluster === undefined && process.env[CLIENTS_VARIABLE] !== undefined) {
+    throw new ExternalError(
+      `cannot apply the clients: ${definitionFile(options)} has changed since the plan`,
+      {
+        remedy: "deploy again",
+      },
+    );
+  }
   if (cluster?.auth !== true) return { isAuthPending: false, waitMs: options.waitMs };
+
+  const appliesClients = options.appliesClients === true && cluster.clients !== undefined;
+  // `up` has already created them.
+  if (appliesClients && io.ask === undefined) await ensureClientCertificates(cluster, {}, io);
 
   return withConnection(options, io, async (connection, outputs) => {
     const { verdict, endpoints } = await runChecks(
@@ -45,9 +66,15 @@ export async function enableAfterDeploy(
 
     const settings = clientOptions(connection);
     return ClusterClient.with(settings, async (client) => {
-      await enableUnasked(client, cluster, isNew, io);
+      const review = reviewChanges(cluster, isNew ? { signal: io.signal, onLine: io.onLine } : io);
+      const clientProblems = appliesClients
+        ? await applyClients(client, cluster, { isNew, review }, io)
+        : undefined;
+      if (!wouldLockOut(clientProblems, isNew))
+        await enableUnasked(client, cluster, { isNew, appliesClients }, io);
+
       const isGone = await settle(deleteNeedlessMark(client, settings, io));
-      return { isAuthPending: false, hasOpenWatches: !isGone.ok || !isGone.value, waitMs };
+      return { isAuthPending: false, clientProblems, hasOpenWatches: !isGone.ok || !isGone.value, waitMs };
     });
   });
 }

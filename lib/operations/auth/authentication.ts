@@ -1,6 +1,8 @@
 /** Plans and applies the key `auth` of the definition, for `up`, `roll`, `restore` and a deploy. */
 import { applySteps, disableAuth, enableAuth } from "../../access/apply";
+import { markedClients } from "../../access/clients";
 import { deleteUser } from "../../access/compare";
+import type { ClientProblem } from "../../access/compare-clients";
 import { permissionTable } from "../../access/permission-table";
 import { isAuthEnabled, readNames, readUsers, ROOT, type User } from "../../access/users";
 import { listOf, OPEN_ACCESS_WARNING } from "../../backups/authentication";
@@ -35,6 +37,10 @@ export const lockedOut = (
 export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
   `warning: applications that cannot log in will be locked out: ${joinAnd(leaves.map(({ owner }) => owner))}`;
 
+/** Whether authentication has to stay as it is, because a declared client of an existing cluster has no proper user. */
+export const wouldLockOut = (problems: readonly ClientProblem[] | undefined, isNew: boolean): boolean =>
+  !isNew && (problems ?? []).length > 0;
+
 export interface AuthPlan {
   readonly member: MemberClient;
   /** Our users that need a change. */
@@ -49,6 +55,8 @@ export interface AuthPlan {
 export interface AuthRequest {
   /** Whether this run has created the cluster. No application depends on it yet, so nothing may keep it open. */
   readonly isNew: boolean;
+  /** Whether this run applies `clients` first, so that their users need no review. @default false */
+  readonly appliesClients?: boolean | undefined;
   /** Checks the latest plan before it is applied, and throws to stop it. */
   readonly review: (plan: AuthPlan) => Promise<void> | void;
   /** The finder of an earlier plan, which saves a second download of the database. @default - a new one */
@@ -64,7 +72,7 @@ export interface AuthRequest {
 export async function planAuth(
   client: ClusterClient,
   cluster: Cluster,
-  { isNew, passwords }: Required<Omit<AuthRequest, "review">>,
+  { isNew, appliesClients, passwords }: Omit<AuthRequest, "review"> & { readonly passwords: PasswordFinder },
   progress: Progress,
 ): Promise<AuthPlan> {
   const { member, value: names } = await client.hedged(readNames, progress);
@@ -72,7 +80,9 @@ export async function planAuth(
   const enables = switches && cluster.auth === true;
 
   const managed = managedUsers(cluster);
-  const selected = names.users.filter((name) => enables || managed.includes(name));
+  const clients = appliesClients === true ? cluster.clients : undefined;
+  const declared = new Set(clients && [...Object.keys(clients), ...markedClients(names.roles)]);
+  const selected = names.users.filter((name) => managed.includes(name) || (enables && !declared.has(name)));
   const users = await readUsers(member, selected);
   const withPassword = await passwords.find(member, selected);
 
@@ -87,7 +97,9 @@ export async function planAuth(
   if (!enables) return { ...plan, concerns: [`disable authentication: ${OPEN_ACCESS_WARNING}`] };
 
   const others = users.filter(({ name }) => !managed.includes(name));
-  const leaves = isNew ? [] : lockedOut(cluster, names.users, withPassword);
+  const leaves = isNew
+    ? []
+    : lockedOut(cluster, names.users, withPassword).filter(({ owner }) => !declared.has(owner));
   const replaced = conflicting.map(
     ({ name, conflicts }) => `the user ${name} is replaced, because ${joinAnd(conflicts)}`,
   );
@@ -113,7 +125,7 @@ function replacedIfConflicting(administrator: Administrator): Administrator {
 
 function describeLockout(leaves: readonly LeafPlan[]): string[] {
   if (leaves.length === 0) return [];
-  return [`${lockoutWarning(leaves)}; first create their users with ${quotedCommand("grant")}`];
+  return [`${lockoutWarning(leaves)}; to keep them, declare them in clients, and run ${quotedCommand("up")}`];
 }
 
 function describeOthers(others: readonly User[], withPassword: readonly string[]): string[] {
@@ -160,10 +172,10 @@ export function applyAuth(
   request: AuthRequest,
   progress: Progress,
 ): Promise<boolean> {
-  const { isNew, review, passwords = new PasswordFinder(progress) } = request;
+  const { isNew, appliesClients, review, passwords = new PasswordFinder(progress) } = request;
   const verb = cluster.auth === true ? "enable" : "disable";
   return untilAccepted({ purpose: `${verb} authentication` }, progress.signal, async () => {
-    const plan = await planAuth(client, cluster, { isNew, passwords }, progress);
+    const plan = await planAuth(client, cluster, { isNew, appliesClients, passwords }, progress);
     await review(plan);
 
     const { member, administrators, switches } = plan;
@@ -192,7 +204,7 @@ export function applyAuth(
 export async function enableUnasked(
   client: ClusterClient,
   cluster: Cluster,
-  isNew: boolean,
+  request: Pick<AuthRequest, "isNew" | "appliesClients">,
   progress: Progress,
 ): Promise<boolean> {
   const { value: isEnabled } = await untilAccepted({ purpose: "read the users" }, progress.signal, () =>
@@ -203,7 +215,7 @@ export async function enableUnasked(
   const review = ({ concerns }: AuthPlan): void => {
     if (concerns.length === 0) return;
     ["when authentication is enabled:", ...concerns].forEach((line) => progress.onLine(line));
-    if (isNew) return;
+    if (request.isNew) return;
 
     throw new ExternalError(
       `authentication is still off in ${labelOf(cluster)}: enabling it needs your confirmation`,
@@ -212,5 +224,5 @@ export async function enableUnasked(
       },
     );
   };
-  return applyAuth(client, cluster, { isNew, review }, progress);
+  return applyAuth(client, cluster, { ...request, review }, progress);
 }

@@ -1,4 +1,4 @@
-/** What `restore` does about `auth: true`, and about applications that have no user in the backup. */
+/** What `restore` does about `auth: true` and `clients`, and about applications that have no user in the backup. */
 import { etcdctlCommand } from "../../access/revocation";
 import { ROOT } from "../../access/users";
 import type { Authentication } from "../../backups/auth-buckets";
@@ -12,8 +12,10 @@ import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import type { LeafPlan } from "../../pki/plan";
+import { ensureClientCertificates } from "../../project/certificates";
 import { ignoreOwnError } from "../../project/definition-file";
 import { applyAuth, lockedOut, lockoutWarning, type AuthRequest } from "./authentication";
+import { applyClients, reviewChanges } from "./clients";
 import { listPermissions, type GrantReport } from "./grant";
 import { grantOptionsFor, passwordCommands } from "./grant-commands";
 
@@ -28,6 +30,9 @@ const RESTART_WARNING =
   "warning: after the restore, restart clients that log in with a password, or use locks or elections; " +
   "for Patroni, see docs/patroni.md";
 
+const CLIENTS_NOTE =
+  "then each declared client gets its access, and the users of deleted entries are deleted";
+
 /** The plan of a restore has shown its users, and who is locked out. */
 const ALREADY_CONFIRMED: AuthRequest = { isNew: false, review: () => undefined };
 
@@ -36,13 +41,21 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
   let commands: string[] = [];
   let returningRoots: string[] = [];
   let hasPasswords = false;
+  let appliesClients = false;
 
   return {
     async review(state, { keepsUsers = false, keepsAuth = false }, before) {
       const { isEnabled, users } = state;
       if (!keepsUsers) refuseConflicts(state, cluster);
 
-      const applications = lockedOut(cluster, [], []).map(({ owner }) => owner);
+      const { clients } = cluster;
+      appliesClients = clients !== undefined && !keepsUsers;
+      if (appliesClients) onLine(CLIENTS_NOTE);
+
+      const applications = [
+        ...lockedOut(cluster, [], []).map(({ owner }) => owner),
+        ...Object.keys(clients ?? {}),
+      ];
       const known = [ROOT, OPERATOR, ...applications, ...cluster.members.map(({ name }) => name)];
       returningRoots = [...users.keys()].filter(
         (name) => !keepsUsers && isRootIn(state, name) && !isRootIn(before, name) && !known.includes(name),
@@ -50,9 +63,10 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
       if (!isEnabled && !keepsAuth && !keepsUsers) return;
 
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
-      const leaves = keepsUsers ? [] : lockedOut(cluster, [...users.keys()], withPassword);
+      const leaves = keepsUsers || appliesClients ? [] : lockedOut(cluster, [...users.keys()], withPassword);
       hasPasswords = leaves.some(({ hasCommonName }) => !hasCommonName);
-      if (withPassword.length > 0 || hasPasswords) onLine(RESTART_WARNING);
+      const declaresPassword = Object.values(clients ?? {}).some(({ password }) => password);
+      if (withPassword.length > 0 || hasPasswords || declaresPassword) onLine(RESTART_WARNING);
       if (cluster.auth === false) onLine(`to apply auth: false, run ${quotedCommand("up")} afterwards`);
       if (leaves.length === 0) return;
 
@@ -65,7 +79,9 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
     },
 
     apply: () =>
-      cluster.auth === true ? applyToRestored(cluster, context) : addMemberUsers(cluster, context),
+      cluster.auth === true
+        ? applyToRestored(cluster, appliesClients, context)
+        : addMemberUsers(cluster, context),
 
     advise() {
       for (const name of returningRoots) {
@@ -121,15 +137,27 @@ async function addMemberUsers(cluster: Cluster, context: BackupContext): Promise
 /**
  * Applies `auth: true` to the restored cluster, which may lack the users of new members.
  *
+ * @param appliesClients whether to apply `clients` too. The check at the end reports their problems.
  * @throws {ExternalError} if that fails
  */
-async function applyToRestored(cluster: Cluster, context: BackupContext): Promise<void> {
+async function applyToRestored(
+  cluster: Cluster,
+  appliesClients: boolean,
+  context: BackupContext,
+): Promise<void> {
   try {
     await context.withClient((client) => applyAuth(client, cluster, ALREADY_CONFIRMED, context));
+    if (!appliesClients) return;
+
+    const { signal, onLine } = context;
+    await ensureClientCertificates(cluster, {}, context);
+    const request = { isNew: false, review: reviewChanges(cluster, { signal, onLine }) };
+    await context.withClient((client) => applyClients(client, cluster, request, context));
   } catch (cause) {
     if (!(cause instanceof CdktfEtcdError)) throw cause;
+    const keys = appliesClients ? "auth: true and clients" : "auth: true";
     // The advice of the cause may be to repeat the command.
-    throw new ExternalError(`the data is restored, but auth: true may not be applied: ${cause.message}`, {
+    throw new ExternalError(`the data is restored, but ${keys} may not be applied: ${cause.message}`, {
       remedy: `do not restore again; run ${quotedCommand("up")}`,
       cause,
     });

@@ -4,21 +4,22 @@ import { settle, type ClusterClient } from "../../client";
 import { applyQuestion } from "../../project/io";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
-import { applyAuth, enableUnasked, planAuth, type AuthPlan } from "../auth/authentication";
+import { applyAuth, enableUnasked, planAuth, wouldLockOut, type AuthPlan } from "../auth/authentication";
 import { PasswordFinder } from "../auth/passwords";
-import type { ChangeContext, Phase, PhaseWork } from "./phase";
+import type { ChangeContext, CheckedSurvey, Phase, PhaseWork } from "./phase";
 
 const NEW_CLUSTER_NOTE = "enable authentication when the members have started";
 const DEPLOY_NOTE = "enable authentication at the end, if it is off";
 const LATER_NOTE = "check authentication at the end, because the users cannot be read yet";
 
 /** Phase of `up` and `roll` that enables or disables etcd authentication, according to `auth` in the definition. */
-export const authentication: Phase = async ({ scope, machines, clusterState }, context) => {
-  const { cluster, deployment, io } = context;
+export const authentication: Phase = async (survey, context, earlier) => {
+  const { scope, machines, clusterState } = survey;
+  const { cluster, options, io } = context;
   if (cluster.auth === undefined || scope === "removals") return NO_WORK;
   if (!cluster.auth && clusterState.listed.length === 0) return NO_WORK;
 
-  const isNew = cluster.auth && (clusterState.listed.length === 0 || deployment.isUnfinished === true);
+  const isNew = cluster.auth && createsCluster(survey, context);
   const notes = isNew ? [NEW_CLUSTER_NOTE] : [];
   if (scope === "infrastructure") {
     return { ...NO_WORK, notes, run: ({ outcome }) => void (outcome.pendingAuth = { isNew }) };
@@ -28,14 +29,19 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
     (apply: (client: ClusterClient) => Promise<boolean>): PhaseWork["run"] =>
     async (state) => {
       const { hasQuorum, listed } = state.clusterState;
+      if (wouldLockOut(state.outcome.clientProblems, isNew)) return;
       if (hasQuorum) state.hasSwitchedAuth = await machines.etcd.withClient(votersOf(listed), apply);
       else state.outcome.pendingAuth = { isNew };
     };
 
+  if (earlier.some(({ clientProblems }) => wouldLockOut(clientProblems, isNew))) return NO_WORK;
+
   // Under `cdktf deploy`, there is no terminal for a question. Turning authentication off always needs one.
   if (isNew || isRunByTerraform()) {
     if (!cluster.auth) return NO_WORK;
-    const run = withQuorum((client) => enableUnasked(client, cluster, isNew, io));
+    const run = withQuorum((client) =>
+      enableUnasked(client, cluster, { isNew, appliesClients: options.appliesClients }, io),
+    );
     return { ...NO_WORK, notes: isNew ? notes : [DEPLOY_NOTE], enablesAuth: isNew, run };
   }
 
@@ -64,14 +70,19 @@ export const authentication: Phase = async ({ scope, machines, clusterState }, c
   };
 };
 
+/** Whether this run creates the cluster, or finishes a run that was to create it. */
+export const createsCluster = ({ clusterState }: CheckedSurvey, { deployment }: ChangeContext): boolean =>
+  clusterState.listed.length === 0 || deployment.isUnfinished === true;
+
 async function tryToPlan(
   { etcd }: Machines,
   { listed }: ClusterState,
   passwords: PasswordFinder,
-  { cluster, io }: ChangeContext,
+  { cluster, options: { appliesClients }, io }: ChangeContext,
 ): Promise<AuthPlan | undefined> {
+  const request = { isNew: false, appliesClients, passwords };
   const plan = await settle(
-    etcd.withClient(votersOf(listed), (client) => planAuth(client, cluster, { isNew: false, passwords }, io)),
+    etcd.withClient(votersOf(listed), (client) => planAuth(client, cluster, request, io)),
   );
   return plan.ok ? plan.value : undefined;
 }
@@ -85,7 +96,7 @@ function applyAsShown(
   agreed: readonly string[],
   client: ClusterClient,
   passwords: PasswordFinder,
-  { cluster, io }: ChangeContext,
+  { cluster, options: { appliesClients }, io }: ChangeContext,
 ): Promise<boolean> {
   let shown = agreed;
   const review = async ({ summary, concerns }: AuthPlan): Promise<void> => {
@@ -94,5 +105,5 @@ function applyAsShown(
     await io.ask(applyQuestion(cluster));
     shown = concerns;
   };
-  return applyAuth(client, cluster, { isNew: false, review, passwords }, io);
+  return applyAuth(client, cluster, { isNew: false, appliesClients, review, passwords }, io);
 }

@@ -38,10 +38,11 @@ export const openWatches: Phase = async (survey, context, earlier) => {
 
   const enablesAuth = earlier.some((work) => work.enablesAuth);
   const mark = await markIn(clusterState, machines);
-  const isDue = enablesAuth || mark?.isObsolete === false;
+  const leavesMark = enablesAuth || earlier.some((work) => work.endsReading);
+  const isDue = leavesMark || mark?.isObsolete === false;
 
-  // Authentication is enabled after the other steps, so their restarts come too early.
-  const restarted = enablesAuth ? [] : restartedBy(survey, context);
+  // Access changes after the other steps, so their restarts come too early.
+  const restarted = leavesMark ? [] : restartedBy(survey, context);
   const voters = votersOf(clusterState.listed).filter(({ name }) => !restarted.includes(name));
   const watched = isDue && clusterState.hasQuorum ? await machines.etcd.membersWithWatches(voters) : [];
 
@@ -52,8 +53,9 @@ export const openWatches: Phase = async (survey, context, earlier) => {
   if (mayRestart && watched.length > 0) {
     const canRestart = canChangeAll(clusterState) && !obstacleTo(watched, clusterState, survey, context);
     if (canRestart) summary.push(`restart the members with open watches, to end them: ${joinAnd(watched)}`);
-  } else if (mayRestart && enablesAuth) {
-    notes.push("after enabling authentication, restart members with open watches, if any");
+  } else if (mayRestart && leavesMark) {
+    const change = enablesAuth ? "enabling authentication" : "taking access away";
+    notes.push(`after ${change}, restart members with open watches, if any`);
   }
 
   const isAnnounced = !TRAITS[cluster.target].asks || summary.length + notes.length > 0;
@@ -70,9 +72,9 @@ function restartedBy({ steps }: MembersSurvey, { cluster }: ChangeContext): stri
 }
 
 /** Whether a member may still have a watch from before the change that has left `mark`. */
-function isSuspect(name: string, mark: WatchMark, planned: Planned, { hasSwitchedAuth }: RunState): boolean {
+function isSuspect(name: string, mark: WatchMark, planned: Planned, state: RunState): boolean {
   if (mark.isObsolete) return false;
-  if (hasSwitchedAuth === true) return true;
+  if (state.hasSwitchedAuth === true || state.hasEndedReading === true) return true;
   if (mark.revision === planned.mark?.revision) return planned.watched.includes(name);
   // Without a quorum, the plan could not read the mark, but no access could change either.
   return !planned.started.includes(name);

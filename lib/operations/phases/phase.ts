@@ -1,4 +1,5 @@
 /** What the phases in `../sequence.ts` get, and what they return. */
+import type { ClientProblem } from "../../access/compare-clients";
 import type { Backup, BackupKind } from "../../backups/backup";
 import type { ClusterState } from "../../changes/cluster-state";
 import type { Step } from "../../changes/compare";
@@ -32,6 +33,10 @@ export interface PhaseWork extends Work<RunState> {
   readonly needsConsent?: boolean;
   /** Whether the plan says that authentication is enabled. @default false */
   readonly enablesAuth?: boolean;
+  /** Whether the plan takes read access from a client. @default false */
+  readonly endsReading?: boolean;
+  /** The clients that the plan leaves out, because only the user can repair them. @default - none */
+  readonly clientProblems?: readonly ClientProblem[];
 }
 
 /**
@@ -56,6 +61,8 @@ export interface ChangeOptions
   readonly allowDowntime: boolean;
   /** Whether members may be restarted to end open watches. @default false */
   readonly endsWatches?: boolean;
+  /** Whether the command applies `clients`. @default false */
+  readonly appliesClients?: boolean;
 }
 
 /** Mutable state that the phases of one `up` or `roll` share while they run. */
@@ -70,6 +77,8 @@ export interface RunState {
   isBackupDue?: true;
   /** Whether this run has turned authentication on or off. */
   hasSwitchedAuth?: boolean;
+  /** Whether this run has taken read access from a client. */
+  hasEndedReading?: boolean;
   readonly outcome: Outcome;
 }
 
@@ -87,4 +96,8 @@ export interface Outcome {
   databaseBytes?: number | undefined;
   /** Set if `auth` could not be applied yet, because the members had no quorum, were not reachable, or still boot. */
   pendingAuth?: { readonly isNew: boolean } | undefined;
+  /** Whether the command applies `clients`, so that its check fails for a difference. */
+  appliesClients?: boolean | undefined;
+  /** The clients that the command has left as they are, because only the user can repair them. */
+  clientProblems?: readonly ClientProblem[] | undefined;
 }

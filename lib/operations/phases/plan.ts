@@ -46,7 +46,9 @@ export function showPlan({ survey, phases, changes }: ChangePlan, { dryRun }: Ch
 export const isEmpty = ({ steps, work, resources }: Changes): boolean =>
   steps.length + work.length + resources.length === 0;
 
-export function needsConsent({ phases }: ChangePlan, { target }: Cluster): boolean {
-  const hasWork = ({ summary, resources }: PhaseWork): boolean => summary.length + resources.length > 0;
-  return phases.some((phase) => phase.needsConsent ?? (TRAITS[target].asks && hasWork(phase)));
-}
+export const needsConsent = ({ phases }: ChangePlan, cluster: Cluster): boolean =>
+  phases.some((phase) => asksFor(phase, cluster));
+
+/** Whether the work of one phase needs the user's consent. */
+export const asksFor = ({ needsConsent, summary, resources }: PhaseWork, { target }: Cluster): boolean =>
+  needsConsent ?? (TRAITS[target].asks && summary.length + resources.length > 0);

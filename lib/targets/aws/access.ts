@@ -1,4 +1,5 @@
 import { isAuthEnabled } from "../../access/users";
+import { clientsDiffer } from "../../changes/client-users";
 import {
   ClusterClient,
   settle,
@@ -7,6 +8,7 @@ import {
   secureContextOf,
   type TlsOptions,
 } from "../../client";
+import type { Cluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { printWarning } from "../../common/print";
 import { MissingCredentials, readTlsFiles } from "../../project/credentials";
@@ -93,17 +95,21 @@ export class AwsAccess {
     return (await Promise.all(served)).flat();
   }
 
-  /** Whether a member says that authentication is on. */
-  async confirmsAuth(): Promise<boolean> {
+  /** Whether a member says that authentication is on, and has the users that `clients` declares. */
+  async confirmsAccess(cluster: Cluster): Promise<boolean> {
     if (!this.hasResponded) return false;
 
     const { tls, connectTo, signal } = this.connection;
     const endpoints = this.outputs.members.map(({ endpoint }) => endpoint);
+    const confirm = async (client: ClusterClient): Promise<boolean> => {
+      const { member, value: isEnabled } = await client.hedged(isAuthEnabled, { signal });
+      return isEnabled && !(await clientsDiffer(member, cluster));
+    };
     const answer = await ClusterClient.with(
       { endpoints, tls, connectTo, callTimeoutMs: defaultCallTimeoutMs },
-      (client) => settle(client.hedged(isAuthEnabled, { signal })),
+      (client) => settle(confirm(client)),
     );
-    return answer.ok && answer.value.value;
+    return answer.ok && answer.value;
   }
 
   async close(): Promise<void> {

@@ -13,6 +13,7 @@ import { counted, joinAnd } from "../../common/messages";
 import { CLUSTER_TAG } from "../../constructs/tags";
 import { applyQuestion, type Io } from "../../project/io";
 import { notDeployedError, type Remains } from "../../project/not-deployed";
+import { AUTH_PENDING_VARIABLE } from "../../terraform/deploy-variables";
 import type { PlanJson, PlannedChange } from "../../terraform/json-output";
 import { terraformBinary } from "../../terraform/terraform-binary";
 import {
@@ -184,6 +185,9 @@ export class AwsDeployment implements Deployment {
     }
 
     const stack = await initStack(this.cluster, this.session);
+    // The restore may keep the present users, and then does not apply `clients`.
+    if (this.cluster.clients !== undefined)
+      stack.terraform.setVariable(AUTH_PENDING_VARIABLE, this.cluster.name);
     const plan = await stack.terraform.plan();
     // A new instance and a new volume both need a new attachment.
     if (!plan.resources.some(({ type }) => type === "aws_volume_attachment")) return outputs;

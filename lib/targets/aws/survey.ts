@@ -64,7 +64,7 @@ export async function surveyStack(
   );
   refuseOutdatedFolder(cluster, served);
 
-  if (cluster.auth === true && !(await access.confirmsAuth())) {
+  if (cluster.auth === true && !(await access.confirmsAccess(cluster))) {
     terraform.setVariable(AUTH_PENDING_VARIABLE, cluster.name);
   }
   const args = [...planOptions, ALLOW_REMOVALS];

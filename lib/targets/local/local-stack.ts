@@ -6,6 +6,7 @@ import { outputsOf } from "../../cluster/outputs";
 import { plainHttpWarning } from "../../cluster/plain-http";
 import { cliCommand } from "../../constructs/cli-command";
 import { addOutputs, CLUSTER_ID, EtcdStack } from "../../constructs/etcd-stack";
+import { addPlannedClients } from "../../constructs/planned-clients";
 import { authTrigger, TerraformData } from "../../constructs/terraform-data";
 import { definitionFile } from "../../project/definition-file";
 import { STACK_ID_VARIABLE, TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
@@ -43,10 +44,12 @@ export class LocalStack extends EtcdStack {
       triggersReplace: {},
       provisioners: [{ ...provisioner("down"), when: "destroy" }],
     });
+    const up = provisioner("up", { [TRIGGER_VARIABLE]: trigger });
+    const clients = addPlannedClients(inCluster, cluster);
     new TerraformData(inCluster, "up", {
-      triggersReplace: { trigger, ...authTrigger(cluster) },
+      triggersReplace: { trigger, ...authTrigger(cluster), ...clients.trigger },
       dependsOn: [down],
-      provisioners: [provisioner("up", { [TRIGGER_VARIABLE]: trigger })],
+      provisioners: [{ ...up, environment: { ...up.environment, ...clients.environment } }],
     });
     addOutputs(this, cluster, outputsOf(cluster));
   }

@@ -6,6 +6,7 @@ import { readWatchMark } from "../../access/watch-mark";
 import type { BackupStore } from "../../backups/backup";
 import { refuseEmptyCluster } from "../../backups/empty-cluster";
 import type { EtcdTools } from "../../binaries/tools";
+import { clientsDiffer } from "../../changes/client-users";
 import { votersOf } from "../../changes/cluster-state";
 import { planSteps } from "../../changes/compare";
 import { settle } from "../../client";
@@ -120,6 +121,7 @@ export class LocalTarget implements DeploymentTarget {
       return await machines.etcd.withClient(votersOf(state.listed), async (client) => {
         const { member, value: isEnabled } = await client.hedged(isAuthEnabled);
         if (!isEnabled) return cluster.auth === true;
+        if (await clientsDiffer(member, cluster)) return true;
         const mark = await settle(readWatchMark(member));
         return mark.ok && mark.value !== undefined;
       });

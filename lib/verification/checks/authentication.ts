@@ -111,7 +111,7 @@ export const authSetting: Check = {
       }
       return permanentFailure(
         "authentication is not enabled, so every client can read and write all keys",
-        `Give each application its keys with ${quotedCommand("grant")}, and run ${command}. To leave the cluster open, set auth: false.`,
+        `Declare each application in clients, and run ${command}. To leave the cluster open, set auth: false.`,
       );
     }),
 };

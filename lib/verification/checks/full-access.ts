@@ -1,6 +1,7 @@
 import { MAX_REVIEWED_USERS, usersWithFullAccess, type FullAccess } from "../../access/full-access";
+import { coverAllKeys } from "../../access/permissions";
 import { etcdctlCommand, markCommand } from "../../access/revocation";
-import { isAuthEnabled, listUsers, readUsers, ROOT, usersWithPassword } from "../../access/users";
+import { isAuthEnabled, listUsers, readUsers, ROOT, usersWithPassword, type User } from "../../access/users";
 import { commonNameOf, isAboutUser, settle, type MemberClient } from "../../client";
 import { quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
@@ -8,6 +9,7 @@ import {
   checkTogether,
   passed,
   unfinished,
+  votingMember,
   warned,
   type Check,
   type CheckContext,
@@ -30,27 +32,42 @@ export const fullAccess: Check = {
   id: "full-access",
   title: "users with full access",
   run: checkTogether(async (responding, context) => {
-    const voter = responding.find(({ status }) => !status.isLearner);
-    const member = context.members.find(({ endpoint }) => endpoint === voter?.endpoint)?.client;
+    const member = votingMember(responding, context);
     if (member === undefined) {
       return [unfinished("only learners respond", "Add the endpoint of a voting member.")];
     }
 
-    const names = await settle(listUsers(member));
-    if (names.ok && names.value.length > MAX_REVIEWED_USERS) {
-      const remedy = `Review them with ${quotedCommand("grant")}, and use ${SKIP}.`;
-      return [unfinished(`more than ${MAX_REVIEWED_USERS} users`, remedy)];
-    }
-
-    const found = names.ok ? await settle(readUsers(member, names.value)) : names;
+    const found = await settle(usersToReview(member, context));
     if (!found.ok && isAboutUser(found.problem.kind)) {
       return [unfinished("requires a user with the role root", `Use such a user, or ${SKIP}.`)];
     }
     if (!found.ok) return [unfinished(found.problem.message)];
+    if (found.value === undefined) {
+      const remedy = `Review them with ${quotedCommand("grant")}, and use ${SKIP}.`;
+      return [unfinished(`more than ${MAX_REVIEWED_USERS} users`, remedy)];
+    }
 
     return reviewUsers(usersWithFullAccess(found.value), member, context);
   }),
 };
+
+/**
+ * Reads the users, other than those to which `clients` gives full access. Returns undefined if there are too many, and
+ * the check `clients` does not read them anyway.
+ */
+async function usersToReview(member: MemberClient, context: CheckContext): Promise<User[] | undefined> {
+  const declared = context.expectation?.clients?.declared?.();
+  if (declared === undefined) {
+    const names = await listUsers(member);
+    return names.length > MAX_REVIEWED_USERS ? undefined : readUsers(member, names);
+  }
+
+  const withAllKeys = declared.filter(({ permissions }) =>
+    coverAllKeys(permissions.filter(({ canWrite }) => canWrite)),
+  );
+  const { users } = await context.users(member);
+  return [...users.values()].filter((user) => !withAllKeys.some(({ name }) => name === user.name));
+}
 
 /**
  * Checks which etcd users have access to all keys. Returns warnings if:
@@ -95,7 +112,7 @@ function unexpectedUsers(others: readonly FullAccess[], expected: readonly strin
   return warned(
     `besides ${joinAnd(expected)}: ${joinAnd(others.map(({ user }) => user))}`,
     `If this is intended, use ${SKIP}. Otherwise, revoke it: ${joinAnd(revoke)}. ` +
-      `Then record that open watches must end: \`${markCommand()}\`. Verify again to see how to end them.`,
+      `Then record that open watches must end: \`${markCommand()}\`. Verify again to see how to end them; if the put fails, restart all members instead.`,
   );
 }
 

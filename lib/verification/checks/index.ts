@@ -3,6 +3,7 @@ import { clientAccess, peerAccess } from "./access";
 import { authentication, authSetting } from "./authentication";
 import { latestBackup } from "./backups";
 import { peerCertificate, serverCertificate } from "./certificates";
+import { clients } from "./clients";
 import { databaseSize, fragmentation } from "./database";
 import { diskLatency } from "./disk-latency";
 import { fullAccess } from "./full-access";
@@ -23,6 +24,7 @@ export const allChecks: readonly Check[] = [
   memberAnswers,
   authentication,
   authSetting,
+  clients,
   fullAccess,
   openWatches,
   gatewayAccess,

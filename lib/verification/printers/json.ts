@@ -43,7 +43,7 @@ function reportJson(report: VerificationReport) {
         member: result.member ?? null,
         endpoint: result.endpoint ?? null,
         reason: result.reason,
-        remedy: result.remedy ?? null,
+        remedy: result.remedy === undefined ? null : [result.remedy, ...(result.yaml ?? [])].join("\n"),
         permanent: result.permanent,
       })),
     })),

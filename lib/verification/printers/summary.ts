@@ -56,14 +56,15 @@ export interface ResultGroup {
   readonly subject: string | undefined;
   readonly reason: string;
   readonly remedy: string | undefined;
+  readonly yaml?: readonly string[] | undefined;
 }
 
 /** Merges check results with the same reason and remedy into one entry that names the affected members. */
 export function groupResults(results: readonly CheckResult[]): ResultGroup[] {
   const groups = groupBy(results, ({ reason, remedy }) => JSON.stringify([reason, remedy]));
   return [...groups.values()].map((same) => {
-    const { reason, remedy } = same[0];
-    return { subject: namesOf(same), reason, remedy };
+    const { reason, remedy, yaml } = same[0];
+    return { subject: namesOf(same), reason, remedy, yaml };
   });
 }
 

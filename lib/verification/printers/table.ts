@@ -1,5 +1,5 @@
 import { createColors } from "picocolors";
-import { oneLine } from "../../common/messages";
+import { escapeText, oneLine } from "../../common/messages";
 import type { Outcome } from "../check";
 import { groupBy } from "../group-by";
 import type { CheckReport, PrinterOptions, VerificationReport } from "../report";
@@ -116,7 +116,10 @@ class ReportLines {
   private ofGroup(group: ResultGroup, remedy: string | undefined): string[] {
     const reason = this.wrapped("    ", 4, [{ text: describe(group) }], 6);
     if (remedy === undefined) return reason;
-    return [...reason, ...this.wrapped("      → ", 8, [{ text: remedy, paint: this.colors.dim }], 8)];
+
+    const advice = this.wrapped("      → ", 8, [{ text: remedy, paint: this.colors.dim }], 8);
+    // These lines are neither wrapped nor indented, so that they can be copied into the definition.
+    return [...reason, ...advice, ...(group.yaml ?? []).map((line) => escapeText(line))];
   }
 
   private wrapped(first: string, width: number, spans: readonly Span[], hanging = width + 2): string[] {

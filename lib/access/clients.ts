@@ -1,0 +1,85 @@
+/**
+ * The users that a definition declares in `clients`. Each has a role of its own, whose name marks the user as declared.
+ * The role is created first and deleted last, so that a later run knows which users it may delete.
+ */
+import type { MemberClient } from "../client";
+import type { Diagnostic } from "../common/errors";
+import type { Permission, Role } from "./permissions";
+import { readNames, readRoles, readUsers, tryLogins, type Login, type User } from "./users";
+
+const ROLE_PREFIX = "cdktf-etcd:";
+
+/** Returns the name of a declared client's role. */
+export const roleOfClient = (name: string): string => `${ROLE_PREFIX}${name}`;
+
+/** Returns the names of the clients that have their role among `roles`, because a definition has declared them. */
+export function markedClients(roles: readonly string[]): string[] {
+  const names = roles.filter(isClientRole).map((role) => role.slice(ROLE_PREFIX.length));
+  // A second colon belongs to a bridge: see apply.ts.
+  return names.filter((name) => name !== "" && !name.includes(":"));
+}
+
+const isClientRole = (role: string): boolean => role.startsWith(ROLE_PREFIX);
+
+/** An entry of `clients`, with what the project's files say about it. */
+export interface WantedClient {
+  readonly name: string;
+  readonly isRoot: boolean;
+  /**
+   * The permissions of its role. Those of a root cover all keys, so that only an interrupted creation leaves a role
+   * without permissions.
+   */
+  readonly permissions: readonly Permission[];
+  /** Path of its password; undefined if it logs in with its certificate. */
+  readonly passwordFile: string | undefined;
+  /** The content of that file. @default - the file is missing */
+  readonly password?: string | undefined;
+  /** Why its files do not fit the entry. @default - they do */
+  readonly problem?: Diagnostic | undefined;
+}
+
+export interface ClientsState {
+  readonly isAuthEnabled: boolean;
+  /** All users. */
+  readonly users: ReadonlyMap<string, User>;
+  /** The roles of declared clients, whether a user holds them or not. */
+  readonly roles: ReadonlyMap<string, Role>;
+  /** The result of a login as each wanted client that has a user. @default - passwords are not compared */
+  readonly logins?: ReadonlyMap<string, Login> | undefined;
+}
+
+/**
+ * Reads all users, and the roles of declared clients.
+ *
+ * @throws EndpointProblem
+ */
+export async function readClients(member: MemberClient): Promise<ClientsState> {
+  const names = await readNames(member);
+  const users = await readUsers(member, names.users);
+
+  const held = users.flatMap(({ roles }) => roles).filter(({ name }) => isClientRole(name));
+  const roles = new Map(held.map((role) => [role.name, role]));
+  const unheld = names.roles.filter((name) => isClientRole(name) && !roles.has(name));
+  for (const role of await readRoles(member, unheld)) roles.set(role.name, role);
+
+  return {
+    isAuthEnabled: names.isAuthEnabled,
+    users: new Map(users.map((user) => [user.name, user])),
+    roles,
+  };
+}
+
+/**
+ * Adds to `state` whether the wanted clients can log in. Without authentication, etcd allows no login.
+ *
+ * @throws EndpointProblem
+ */
+export async function withLogins(
+  member: MemberClient,
+  state: ClientsState,
+  wanted: readonly WantedClient[],
+): Promise<ClientsState> {
+  if (!state.isAuthEnabled) return state;
+  const existing = wanted.filter(({ name }) => state.users.has(name));
+  return { ...state, logins: await tryLogins(member, existing) };
+}

@@ -1,0 +1,135 @@
+/** Plans and applies the key `clients` of the definition, for `up`, `roll`, `restore` and a deploy. */
+import { applyClientChanges } from "../../access/apply";
+import { describeChange } from "../../access/client-words";
+import { readClients, withLogins, type ClientsState, type WantedClient } from "../../access/clients";
+import {
+  compareClients,
+  needsConsent,
+  type ClientChange,
+  type ClientComparison,
+  type ClientProblem,
+} from "../../access/compare-clients";
+import { isAuthEnabled, type Login } from "../../access/users";
+import { managedUsers } from "../../changes/member-users";
+import { untilAccepted } from "../../changes/membership";
+import type { ClusterClient, MemberClient } from "../../client";
+import type { Cluster } from "../../cluster/cluster";
+import { TRAITS } from "../../cluster/traits";
+import { counted } from "../../common/messages";
+import type { Progress } from "../../common/print";
+import { wantedClients } from "../../project/clients";
+import { applyQuestion, type Io } from "../../project/io";
+import { PasswordFinder } from "./passwords";
+
+export interface ClientsRequest {
+  /** Whether this run has created the cluster. */
+  readonly isNew: boolean;
+  /** Whether the plan is only shown. @default false */
+  readonly isDryRun?: boolean;
+  /** The finder of an earlier plan, which saves a second download of the database. @default - a new one */
+  readonly passwords?: PasswordFinder;
+}
+
+export interface ClientsPlan extends ClientComparison {
+  readonly member: MemberClient;
+}
+
+/** Checks the changes of clients before they are applied, and throws to stop them. */
+export type Review = (changes: readonly ClientChange[]) => Promise<void>;
+
+/**
+ * Compares the users with the definition's `clients`.
+ *
+ * @throws EndpointProblem
+ */
+export async function planClients(
+  client: ClusterClient,
+  cluster: Cluster,
+  request: ClientsRequest,
+  progress: Progress,
+): Promise<ClientsPlan> {
+  const { isNew, isDryRun, passwords = new PasswordFinder(progress) } = request;
+  const wanted = wantedClients(cluster, isDryRun);
+  // Many users take so long to read that a hedged request would reach every member.
+  const { member } = await client.hedged(isAuthEnabled, progress);
+
+  const found = await readClients(member);
+  const state = found.isAuthEnabled
+    ? await withLogins(member, found, wanted)
+    : await withStoredPasswords(member, found, wanted, passwords);
+  return { member, ...compareClients(wanted, state, { ours: managedUsers(cluster), isNew }) };
+}
+
+/** Returns the plan for a cluster that does not exist yet. */
+export function planFirstClients(cluster: Cluster, isDryRun: boolean): ClientComparison {
+  const empty = { isAuthEnabled: false, users: new Map(), roles: new Map() };
+  return compareClients(wantedClients(cluster, isDryRun), empty, { ours: [] });
+}
+
+async function withStoredPasswords(
+  member: MemberClient,
+  state: ClientsState,
+  wanted: readonly WantedClient[],
+  passwords: PasswordFinder,
+): Promise<ClientsState> {
+  const names = wanted.map(({ name }) => name).filter((name) => state.users.has(name));
+  const withPassword = await passwords.find(member, names);
+  const loginOf = (name: string): Login => (withPassword.includes(name) ? "rejected" : "no-password");
+  return { ...state, logins: new Map(names.map((name) => [name, loginOf(name)])) };
+}
+
+/**
+ * Gives each declared user exactly its access, and deletes the users of deleted entries. Leaves out the clients that
+ * have a problem. Safe to repeat after an interruption.
+ *
+ * @returns the problems
+ * @throws {ExternalError} if the members reject a request
+ */
+export function applyClients(
+  client: ClusterClient,
+  cluster: Cluster,
+  request: ClientsRequest & { readonly review: Review },
+  progress: Progress,
+): Promise<readonly ClientProblem[]> {
+  const { review, passwords = new PasswordFinder(progress) } = request;
+  return untilAccepted({ purpose: "update the users of the clients" }, progress.signal, async () => {
+    const { member, changes, problems } = await planClients(
+      client,
+      cluster,
+      { ...request, passwords },
+      progress,
+    );
+    if (changes.length === 0) return problems;
+
+    await review(changes);
+    await applyClientChanges(member, changes, progress);
+    progress.onLine(`updated ${counted(changes.length, "client")}`);
+    return problems;
+  });
+}
+
+/** Whether `up` and `roll` ask before these changes. */
+export const asksBefore = (changes: readonly ClientChange[], { target }: Cluster): boolean =>
+  changes.some((change) => TRAITS[target].asks || needsConsent(change));
+
+/**
+ * Returns a review that prints the changes that the user has not seen, and asks for those that need consent.
+ *
+ * @param io has no `ask` if the user has already agreed to all changes, such as by approving Terraform's plan
+ * @param agreed the lines of a plan that the user has seen and agreed to
+ */
+export function reviewChanges(
+  cluster: Cluster,
+  io: Progress & Partial<Pick<Io, "ask">>,
+  agreed: readonly string[] = [],
+): Review {
+  const shown = new Set(agreed);
+  return async (changes) => {
+    const unseen = changes.filter((change) => !shown.has(describeChange(change)));
+    const lines = unseen.map(describeChange);
+    lines.forEach((line) => io.onLine(line));
+
+    if (asksBefore(unseen, cluster)) await io.ask?.(applyQuestion(cluster));
+    lines.forEach((line) => shown.add(line));
+  };
+}

@@ -1,0 +1,96 @@
+/** The `clients` of a definition, together with their files in `pki/`. */
+import { existsSync } from "node:fs";
+import { describeProblem } from "../access/client-words";
+import type { WantedClient } from "../access/clients";
+import type { ClientProblem } from "../access/compare-clients";
+import { ALL_KEYS, type Permission } from "../access/permissions";
+import { parsePrefix } from "../access/prefix";
+import { prefixRange } from "../client";
+import type { Cluster } from "../cluster/cluster";
+import type { ClientDefinition } from "../cluster/definition-clients";
+import { pkiLayout, type PkiLayout } from "../cluster/pki-layout";
+import { CdktfEtcdError, UsageError, type Diagnostic } from "../common/errors";
+import { clientLeaf } from "../pki/inventory";
+import { readPassword } from "./credentials";
+
+/**
+ * Returns the clients that a definition declares. A problem with a client's files does not throw, because it must not
+ * block anything else.
+ *
+ * @param isDryRun whether to pretend that each missing certificate was created, with its password
+ */
+export function wantedClients(cluster: Cluster, isDryRun = false): WantedClient[] {
+  const layout = pkiLayout(cluster);
+  return Object.entries(cluster.clients ?? {}).map(([name, entry]) => {
+    const { root = false, password = false } = entry;
+    const client = {
+      name,
+      isRoot: root,
+      permissions: root ? [ALL_KEYS] : permissionsOf(entry),
+      passwordFile: password ? layout.passwordFile(name) : undefined,
+      problem: certificateProblem(name, password, layout),
+    };
+    return password ? { ...client, ...passwordOf(name, layout, isDryRun) } : client;
+  });
+}
+
+function permissionsOf({ read = [], readWrite = [] }: ClientDefinition): Permission[] {
+  const writable = new Set(readWrite.map(parsePrefix));
+  const prefixes = new Set([...writable, ...read.map(parsePrefix)]);
+  return [...prefixes].map((prefix) => ({
+    ...prefixRange(prefix),
+    canRead: true,
+    canWrite: writable.has(prefix),
+  }));
+}
+
+/** Returns why a client's certificate does not fit its entry; undefined if it does, or is not on this machine. */
+function certificateProblem(name: string, hasPassword: boolean, layout: PkiLayout): Diagnostic | undefined {
+  const newName = "declare the client under a new name";
+  if (existsSync(layout.server(name).certFile)) {
+    return { message: "a former member has this name, and its certificate would log in", remedy: newName };
+  }
+
+  const { certFile } = layout.client(name);
+  if (!existsSync(certFile)) return undefined;
+  if (clientLeaf({ layout, projectDir: "." }, name).hasCommonName !== hasPassword) return undefined;
+
+  if (hasPassword) {
+    return {
+      message: `${certFile} has a common name, so it logs in without a password`,
+      remedy: `${newName}, or remove password: true`,
+    };
+  }
+  return {
+    message: `${certFile} has no common name, so it needs a password`,
+    remedy: `${newName}, or set password: true`,
+  };
+}
+
+function passwordOf(
+  name: string,
+  layout: PkiLayout,
+  isDryRun: boolean,
+): Pick<WantedClient, "password" | "problem"> {
+  const file = layout.passwordFile(name);
+  if (!existsSync(file)) {
+    const { certFile, keyFile } = layout.client(name);
+    // Like a new random password, an empty one is not that of an existing user.
+    return isDryRun && !existsSync(certFile) && !existsSync(keyFile) ? { password: "" } : {};
+  }
+
+  try {
+    return { password: readPassword(file, "its password") };
+  } catch (error) {
+    if (!(error instanceof CdktfEtcdError)) throw error;
+    return { problem: { message: error.message, remedy: "put the client's password in that file" } };
+  }
+}
+
+/** @throws {UsageError} if there is a problem */
+export function refuseClientProblems(problems: readonly ClientProblem[] = []): void {
+  if (problems.length === 0) return;
+  throw new UsageError(problems.map(describeProblem).join("\n"), {
+    remedy: [...new Set(problems.flatMap(({ remedy }) => remedy ?? []))].join("\n"),
+  });
+}
