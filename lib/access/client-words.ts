@@ -1,10 +1,10 @@
 /** Describes the changes of clients for a plan, and existing users as entries of `clients`. */
 import { quoteForShell } from "../common/messages";
-import { CLIENT_NAME } from "./client-name";
+import { CLIENT_NAME } from "../common/client-name";
 import { accessOf, type ClientAccess, type ClientChange, type ClientProblem } from "./compare-clients";
 import { accessWords, rangeWords, textOf } from "./permission-table";
 import { beyond, isSameRange, overlap, prefixOf, type Permission } from "./permissions";
-import { prefixProblem, writePrefix } from "./prefix";
+import { prefixProblem, writePrefix } from "../common/prefix";
 import type { User } from "./users";
 
 const USER_WORDS: Readonly<Record<ClientChange["kind"], string | undefined>> = {

@@ -156,8 +156,9 @@ function passwordProblem(wanted: WantedClient, state: ClientsState): Diagnostic 
     const isNeeded = !state.users.has(name) || setsPassword(name, state);
     return isNeeded ? { message: `${passwordFile} not found, but its user needs it`, remedy } : undefined;
   }
-  if (!state.isAuthEnabled || !state.users.has(name) || state.logins?.get(name) !== "rejected")
+  if (!state.isAuthEnabled || !state.users.has(name) || state.logins?.get(name) !== "rejected") {
     return undefined;
+  }
   return { message: `the password in ${passwordFile} does not log in`, remedy };
 }
 

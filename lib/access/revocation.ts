@@ -15,7 +15,7 @@ import {
   without,
   type Permission,
 } from "./permissions";
-import { formatPrefix } from "./prefix";
+import { formatPrefix } from "../common/prefix";
 import { ROOT, type User, type UserState } from "./users";
 import { WATCH_MARK } from "./watch-mark";
 

@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { CLIENT_NAME, CLIENT_NAME_FORM } from "../access/client-name";
-import { prefixProblem } from "../access/prefix";
+import { CLIENT_NAME, CLIENT_NAME_FORM } from "../common/client-name";
+import { prefixProblem } from "../common/prefix";
 import { REFERENCE, UNWRITABLE } from "./definition-cloud-init";
 import { refuse, type Parsed } from "./units";
 import { boolean, keys, text, textAcceptedBy, type Immutable } from "./value-types";

@@ -1,5 +1,5 @@
 /** Paths of the certificates that `cdktf-etcd pki` manages, relative to the project. */
-import { CLIENT_NAME, CLIENT_NAME_FORM } from "../access/client-name";
+import { CLIENT_NAME, CLIENT_NAME_FORM } from "../common/client-name";
 import { UsageError } from "../common/errors";
 import type { AwsCluster, Cluster, TlsFiles } from "./cluster";
 

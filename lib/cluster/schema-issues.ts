@@ -47,8 +47,9 @@ function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: P
   const demand = COLLECTIONS[expected] ?? zodIssue.message;
   if (value === undefined) return at(`is missing; it ${demand}`);
   const message = `${demand}, got ${quote(value)}`;
-  if (value === null)
+  if (value === null) {
     return at(message, placeOf(path) === "clients" ? NO_CLIENTS : "set a value, or remove the key");
+  }
   if (placeOf(path) === "members[]" && typeof value === "string") {
     return at(message, "write { name: etcd01 }, or with an address: { name: etcd01, address: 10.0.0.11 }");
   }

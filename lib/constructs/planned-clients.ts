@@ -25,9 +25,9 @@ export function addPlannedClients(
   if (clients === undefined) return { trigger: {}, environment: {} };
 
   // CDKTF omits an empty mapping.
-  const local = addLocal(scope, "clients", Object.keys(clients).length === 0 ? "${{}}" : clients);
+  const local = addLocal(scope, "clients", Object.keys(clients).length === 0 ? `\${{}}` : clients);
   return {
     trigger: { clients: isPending === undefined ? `\${${local}}` : `\${${isPending} ? null : ${local}}` },
-    environment: { [CLIENTS_VARIABLE]: "${base64gzip(jsonencode(self.triggers_replace.clients))}" },
+    environment: { [CLIENTS_VARIABLE]: `\${base64gzip(jsonencode(self.triggers_replace.clients))}` },
   };
 }

@@ -44,8 +44,9 @@ export async function issueCertificates(
 ): Promise<readonly string[]> {
   const withdraw = onChange("certificates");
   const issued = [...(await ensureCertificates(cluster, options, progress))];
-  if (options.appliesClients === true)
+  if (options.appliesClients === true) {
     issued.push(...(await ensureClientCertificates(cluster, options, progress)));
+  }
   if (options.dryRun || issued.length === 0) withdraw();
   return issued;
 }

@@ -4,7 +4,7 @@ import { describeProblem } from "../access/client-words";
 import type { WantedClient } from "../access/clients";
 import type { ClientProblem } from "../access/compare-clients";
 import { ALL_KEYS, type Permission } from "../access/permissions";
-import { parsePrefix } from "../access/prefix";
+import { parsePrefix } from "../common/prefix";
 import { prefixRange } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import type { ClientDefinition } from "../cluster/definition-clients";
@@ -91,6 +91,6 @@ function passwordOf(
 export function refuseClientProblems(problems: readonly ClientProblem[] = []): void {
   if (problems.length === 0) return;
   throw new UsageError(problems.map(describeProblem).join("\n"), {
-    remedy: [...new Set(problems.flatMap(({ remedy }) => remedy ?? []))].join("\n"),
+    remedy: [...new Set(problems.map(({ remedy }) => remedy))].join("\n"),
   });
 }

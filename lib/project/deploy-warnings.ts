@@ -24,7 +24,7 @@ function isInClientRange({ aws }: ClusterOutputs): boolean {
 export const uncheckedWarning = (cluster: ClusterIdentity): string =>
   `cluster ${labelOf(cluster)} is not verified, because postDeployCheck is false`;
 
-/** Returns the advice to apply `auth` and `clients` with `roll`, after a deploy that does not connect to the members. */
+/** Returns the advice to apply `auth` and `clients` with `roll`, after a deploy that connects to no member. */
 export function authReminder(
   { auth, clients }: Pick<Cluster, "auth" | "clients">,
   rollCommand: string,

@@ -1,6 +1,7 @@
 import { cpus } from "node:os";
 import { defaultEtcd } from "../support/etcd";
 import { benchBackup } from "./backup";
+import { benchClients } from "./clients";
 import { benchDeadMembers } from "./dead-members";
 import { benchDistance } from "./distance";
 import { benchGrant } from "./grant";
@@ -32,6 +33,7 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
   roll: () => benchRoll(FEW_ROUNDS),
   ssh: () => benchSsh(FEW_ROUNDS),
   grant: () => benchGrant(FEW_ROUNDS),
+  clients: () => benchClients(FEW_ROUNDS),
   take: () => benchTake(FEW_ROUNDS),
   distance: () => benchDistance(FEW_ROUNDS),
   backup: () => benchBackup(1),

@@ -1,5 +1,5 @@
 import { Option } from "commander";
-import { parsePrefix, prefixProblem } from "../../access/prefix";
+import { parsePrefix, prefixProblem } from "../../common/prefix";
 import { ROOT } from "../../access/users";
 import { openWatchesWarning } from "../../access/watch-mark";
 import { commonNameOf, prefixRange, type ClusterClient } from "../../client";

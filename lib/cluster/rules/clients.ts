@@ -1,4 +1,4 @@
-import { ROOT } from "../../access/users";
+import { quotedCommand } from "../../common/advice";
 import { quote } from "../../common/messages";
 import { namedMembers } from "../members";
 import { OPERATOR } from "../pki-layout";
@@ -32,7 +32,7 @@ export const clientRules: readonly Rule[] = [
     } else if (tls?.client !== undefined) {
       yield issue(
         "requires the certificates of `cdktf-etcd pki`, but tls has your own files",
-        "remove clients, and use `cdktf-etcd grant`",
+        `remove clients, and use ${quotedCommand("grant")}`,
       );
     } else if (auth !== undefined && auth !== true) {
       yield issue(`requires auth: true, got auth: ${auth}`, "set auth: true, or remove clients");
@@ -45,7 +45,7 @@ export const clientRules: readonly Rule[] = [
     if (names.length === 0 || names.length > MAX_CLIENTS) return;
 
     const members = namedMembers(definition).map(({ name }) => name);
-    const reserved = [ROOT, OPERATOR, ...members, ...definition.learners].map((name) => name.toLowerCase());
+    const reserved = ["root", OPERATOR, ...members, ...definition.learners].map((name) => name.toLowerCase());
     for (const name of names.filter((name) => reserved.includes(name.toLowerCase()))) {
       yield issueOf(name, "is reserved for an administrator or a member", "use a different name");
     }

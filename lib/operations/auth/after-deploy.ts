@@ -70,8 +70,9 @@ export async function enableAfterDeploy(
       const clientProblems = appliesClients
         ? await applyClients(client, cluster, { isNew, review }, io)
         : undefined;
-      if (!wouldLockOut(clientProblems, isNew))
+      if (!wouldLockOut(clientProblems, isNew)) {
         await enableUnasked(client, cluster, { isNew, appliesClients }, io);
+      }
 
       const isGone = await settle(deleteNeedlessMark(client, settings, io));
       return { isAuthPending: false, clientProblems, hasOpenWatches: !isGone.ok || !isGone.value, waitMs };

@@ -1,7 +1,7 @@
 /** The configuration of Kubernetes or Patroni, and what it still needs before it can use the cluster. */
 import { existsSync } from "node:fs";
 import { prefixOf } from "../../access/permissions";
-import { formatPrefix } from "../../access/prefix";
+import { formatPrefix } from "../../common/prefix";
 import { readNames, readUserState, ROOT } from "../../access/users";
 import type { Cluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";

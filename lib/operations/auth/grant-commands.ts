@@ -1,7 +1,7 @@
 /** The `grant` commands that messages suggest. */
 import { existsSync } from "node:fs";
 import { prefixOf, type Role } from "../../access/permissions";
-import { formatPrefix } from "../../access/prefix";
+import { formatPrefix } from "../../common/prefix";
 import { ROOT } from "../../access/users";
 import { AS_OPERATOR, commandFor } from "../../common/advice";
 import { quoteForShell } from "../../common/messages";

@@ -43,8 +43,9 @@ export const clients: Phase = async (survey, context, earlier) => {
   const run = async (state: RunState): Promise<void> => {
     state.outcome.appliesClients = true;
     state.outcome.clientProblems = plan?.problems;
-    if (isNew || plan?.changes.length !== 0)
+    if (isNew || plan?.changes.length !== 0) {
       await apply(survey, state, { isNew, passwords, review }, context);
+    }
   };
   return { ...describe(plan, isNew), needsConsent: asks && !asksLater, run };
 };

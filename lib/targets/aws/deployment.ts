@@ -186,8 +186,9 @@ export class AwsDeployment implements Deployment {
 
     const stack = await initStack(this.cluster, this.session);
     // The restore may keep the present users, and then does not apply `clients`.
-    if (this.cluster.clients !== undefined)
+    if (this.cluster.clients !== undefined) {
       stack.terraform.setVariable(AUTH_PENDING_VARIABLE, this.cluster.name);
+    }
     const plan = await stack.terraform.plan();
     // A new instance and a new volume both need a new attachment.
     if (!plan.resources.some(({ type }) => type === "aws_volume_attachment")) return outputs;

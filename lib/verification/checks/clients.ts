@@ -86,8 +86,9 @@ async function audit(
     );
   }
 
-  if (undeclared.length > 0)
+  if (undeclared.length > 0) {
     findings.push(await undeclaredUsers(member, undeclared, state, toleratesUndeclared));
+  }
   return findings.length > 0 ? findings : [passed(`${counted(wanted.length, "client")}, and no other user`)];
 }
 

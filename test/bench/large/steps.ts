@@ -131,7 +131,10 @@ async function lostMember(cluster: LargeCluster, report: Report): Promise<void> 
   );
 }
 
-/** The cluster already has users, so the plan reads a snapshot. All members have watches, so they restart. */
+/**
+ * Measures an `up` that enables authentication. The cluster already has users, so the plan reads a snapshot. All
+ * members have watches, so they restart.
+ */
 async function enableAuth(cluster: LargeCluster, report: Report): Promise<void> {
   const { stopMs, startMs } = (bare.restart ??= await restartFollower(cluster));
   bare.saveMs ??= await saveSnapshot(cluster);

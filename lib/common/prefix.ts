@@ -1,5 +1,5 @@
 /** How users write a prefix. It ends in `/` or `*`, so that nobody grants `/shop-admin/` by writing `/shop`. */
-import { quoteForShell } from "../common/messages";
+import { quoteForShell } from "./messages";
 
 /** Returns what the selected keys begin with: `/shop/` for `/shop/*`, and `/shop` for `/shop*`. */
 export const parsePrefix = (text: string): string => (text.endsWith("*") ? text.slice(0, -1) : text);
