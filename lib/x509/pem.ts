@@ -63,8 +63,8 @@ export function encodedCertificatesIn(file: Buffer): string[] {
     .map(({ body }) => body);
 }
 
-/** The number of entries above which a cache of parsed PEM blocks is cleared. Enough for a seven-member cluster. */
-const CACHE_SIZE = 64;
+/** The number of entries above which a cache of parsed PEM blocks is cleared. Enough for 7 members and 500 clients. */
+const CACHE_SIZE = 1024;
 
 /**
  * Memoizes a parser of PEM blocks, because parsing takes a millisecond per block, and one CDKTF synthesis reads each

@@ -54,10 +54,16 @@ export async function planClients(
   const { member } = await client.hedged(isAuthEnabled, progress);
 
   const found = await readClients(member);
-  const state = found.isAuthEnabled
-    ? await withLogins(member, found, wanted)
-    : await withStoredPasswords(member, found, wanted, passwords);
-  return { member, ...compareClients(wanted, state, { ours: managedUsers(cluster), isNew }) };
+  const options = { ours: managedUsers(cluster), isNew };
+  if (!found.isAuthEnabled) {
+    const state = await withStoredPasswords(member, found, wanted, passwords);
+    return { member, ...compareClients(wanted, state, options) };
+  }
+
+  // Each login is one more request. For a client that has neither a password nor a change, the check sends it.
+  const changed = new Set(compareClients(wanted, found, options).changes.map(({ name }) => name));
+  const tested = wanted.filter(({ name, passwordFile }) => changed.has(name) || passwordFile !== undefined);
+  return { member, ...compareClients(wanted, await withLogins(member, found, tested), options) };
 }
 
 /** Returns the plan for a cluster that does not exist yet. */
