@@ -17,6 +17,7 @@ import { check, failedChecks, failures } from "./support/reports";
 /** Skipped without TLS, a definition file, backups, AWS and a hundred writes. */
 const SKIPPED = [
   "auth-setting",
+  "clients",
   "gateway-access",
   "server-certificate",
   "peer-certificate",
