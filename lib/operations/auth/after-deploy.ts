@@ -66,7 +66,7 @@ export async function enableAfterDeploy(
 
     const settings = clientOptions(connection);
     return ClusterClient.with(settings, async (client) => {
-      const review = reviewChanges(cluster, isNew ? { signal: io.signal, onLine: io.onLine } : io);
+      const review = reviewChanges(cluster, io);
       const clientProblems = appliesClients
         ? await applyClients(client, cluster, { isNew, review }, io)
         : undefined;

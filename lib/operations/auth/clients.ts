@@ -31,11 +31,12 @@ export interface ClientsRequest {
 }
 
 export interface ClientsPlan extends ClientComparison {
-  readonly member: MemberClient;
+  /** Whether `up` and `roll` ask before a change. */
+  readonly asksBefore: (change: ClientChange) => boolean;
 }
 
 /** Checks the changes of clients before they are applied, and throws to stop them. */
-export type Review = (changes: readonly ClientChange[]) => Promise<void>;
+export type Review = (plan: ClientsPlan) => Promise<void>;
 
 /**
  * Compares the users with the definition's `clients`.
@@ -47,7 +48,7 @@ export async function planClients(
   cluster: Cluster,
   request: ClientsRequest,
   progress: Progress,
-): Promise<ClientsPlan> {
+): Promise<ClientsPlan & { readonly member: MemberClient }> {
   const { isNew, isDryRun, passwords = new PasswordFinder(progress) } = request;
   const wanted = wantedClients(cluster, isDryRun);
   // Many users take so long to read that a hedged request would reach every member.
@@ -55,21 +56,33 @@ export async function planClients(
 
   const found = await readClients(member);
   const options = { ours: managedUsers(cluster), isNew };
+  const asksBefore = consentRule(cluster, found, isNew);
   if (!found.isAuthEnabled) {
     const state = await withStoredPasswords(member, found, wanted, passwords);
-    return { member, ...compareClients(wanted, state, options) };
+    return { member, asksBefore, ...compareClients(wanted, state, options) };
   }
 
   // Each login is one more request. For a client that has neither a password nor a change, the check sends it.
   const changed = new Set(compareClients(wanted, found, options).changes.map(({ name }) => name));
   const tested = wanted.filter(({ name, passwordFile }) => changed.has(name) || passwordFile !== undefined);
-  return { member, ...compareClients(wanted, await withLogins(member, found, tested), options) };
+  return { member, asksBefore, ...compareClients(wanted, await withLogins(member, found, tested), options) };
 }
 
 /** Returns the plan for a cluster that does not exist yet. */
-export function planFirstClients(cluster: Cluster, isDryRun: boolean): ClientComparison {
+export function planFirstClients(cluster: Cluster, isDryRun: boolean): ClientsPlan {
   const empty = { isAuthEnabled: false, users: new Map(), roles: new Map() };
-  return compareClients(wantedClients(cluster, isDryRun), empty, { ours: [] });
+  const comparison = compareClients(wantedClients(cluster, isDryRun), empty, { ours: [] });
+  return { ...comparison, asksBefore: consentRule(cluster, empty, true) };
+}
+
+function consentRule(
+  { target }: Cluster,
+  { isAuthEnabled }: ClientsState,
+  isNew: boolean,
+): ClientsPlan["asksBefore"] {
+  if (isAuthEnabled) return (change) => TRAITS[target].asks || needsConsent(change);
+  // Every client has full access so far, and a question must not keep a new cluster open.
+  return (change) => !isNew && needsConsent(change);
 }
 
 async function withStoredPasswords(
@@ -99,24 +112,16 @@ export function applyClients(
 ): Promise<readonly ClientProblem[]> {
   const { review, passwords = new PasswordFinder(progress) } = request;
   return untilAccepted({ purpose: "update the users of the clients" }, progress.signal, async () => {
-    const { member, changes, problems } = await planClients(
-      client,
-      cluster,
-      { ...request, passwords },
-      progress,
-    );
+    const plan = await planClients(client, cluster, { ...request, passwords }, progress);
+    const { member, changes, problems } = plan;
     if (changes.length === 0) return problems;
 
-    await review(changes);
+    await review(plan);
     await applyClientChanges(member, changes, progress);
     progress.onLine(`updated ${counted(changes.length, "client")}`);
     return problems;
   });
 }
-
-/** Whether `up` and `roll` ask before these changes. */
-export const asksBefore = (changes: readonly ClientChange[], { target }: Cluster): boolean =>
-  changes.some((change) => TRAITS[target].asks || needsConsent(change));
 
 /**
  * Returns a review that prints the changes that the user has not seen, and asks for those that need consent.
@@ -130,12 +135,12 @@ export function reviewChanges(
   agreed: readonly string[] = [],
 ): Review {
   const shown = new Set(agreed);
-  return async (changes) => {
+  return async ({ changes, asksBefore }) => {
     const unseen = changes.filter((change) => !shown.has(describeChange(change)));
     const lines = unseen.map(describeChange);
     lines.forEach((line) => io.onLine(line));
 
-    if (asksBefore(unseen, cluster)) await io.ask?.(applyQuestion(cluster));
+    if (unseen.some(asksBefore)) await io.ask?.(applyQuestion(cluster));
     lines.forEach((line) => shown.add(line));
   };
 }

@@ -1,15 +1,15 @@
 import { describeChange, describeProblem } from "../../access/client-words";
-import { endsReading, type ClientComparison } from "../../access/compare-clients";
+import { endsReading } from "../../access/compare-clients";
 import { votersOf } from "../../changes/cluster-state";
 import { settle } from "../../client";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
 import {
   applyClients,
-  asksBefore,
   planClients,
   planFirstClients,
   reviewChanges,
+  type ClientsPlan,
   type Review,
 } from "../auth/clients";
 import { PasswordFinder } from "../auth/passwords";
@@ -33,8 +33,8 @@ export const clients: Phase = async (survey, context, earlier) => {
     : await tryToPlan(survey, passwords, context);
   const lines = plan?.changes.map(describeChange) ?? [];
 
-  const isApproved = isNew || isRunByTerraform();
-  const asks = !isApproved && asksBefore(plan?.changes ?? [], cluster);
+  const isApproved = isRunByTerraform();
+  const asks = !isApproved && plan?.changes.some(plan.asksBefore) === true;
   // A repair that needs no consent must not wait for the answer, so the question then comes after it.
   const asksLater = asks && survey.steps.length > 0 && !earlier.some((work) => asksFor(work, cluster));
   const reviewer = isApproved ? { signal: io.signal, onLine: io.onLine } : io;
@@ -50,7 +50,7 @@ export const clients: Phase = async (survey, context, earlier) => {
   return { ...describe(plan, isNew), needsConsent: asks && !asksLater, run };
 };
 
-function describe(plan: ClientComparison | undefined, isNew: boolean): PhaseWork {
+function describe(plan: ClientsPlan | undefined, isNew: boolean): PhaseWork {
   if (plan === undefined) return { ...NO_WORK, notes: [LATER_NOTE] };
 
   const { changes, problems } = plan;
@@ -72,7 +72,7 @@ async function tryToPlan(
   { machines, clusterState }: CheckedSurvey,
   passwords: PasswordFinder,
   { cluster, options, io }: ChangeContext,
-): Promise<ClientComparison | undefined> {
+): Promise<ClientsPlan | undefined> {
   if (machines === undefined || !clusterState.hasQuorum) return undefined;
 
   const request = { isNew: false, isDryRun: options.dryRun, passwords };
@@ -94,9 +94,9 @@ async function apply(
   // The next phase then sets `pendingAuth`, so that the step before the check applies the clients.
   if (machines === undefined || !hasQuorum) return;
 
-  const reviewAndNote: Review = async (changes) => {
-    await review(changes);
-    state.hasEndedReading ||= changes.some(endsReading);
+  const reviewAndNote: Review = async (plan) => {
+    await review(plan);
+    state.hasEndedReading ||= plan.changes.some(endsReading);
   };
   state.outcome.clientProblems = await machines.etcd.withClient(votersOf(listed), (client) =>
     applyClients(client, cluster, { isNew, passwords, review: reviewAndNote }, io),
