@@ -1,6 +1,6 @@
 /**
  * Definitions and values, each with the messages that the user gets. To add one, write it to a file in `corpus` and run
- * `npm test -- -u test/cluster/corpus.test.ts`, which adds the messages below it.
+ * `npm test -- test/cluster/corpus.test.ts -u`, which adds the messages below it.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,6 +10,7 @@ import { defineCluster, parseCluster } from "../../lib/cluster/define";
 import { definitionSchema, type ClusterDefinition } from "../../lib/cluster/definition";
 import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
 import { RULES } from "../../lib/cluster/rules";
+import { MAX_CLIENT_BYTES } from "../../lib/cluster/rules/clients";
 import { DefinitionError } from "../../lib/common/errors";
 
 const fileOf = (topic: string) => join(__dirname, "corpus", `${topic}.txt`);
@@ -88,6 +89,8 @@ describe("values", () => {
     const definitions = [
       ...assignments.filter((line) => line !== "").map(definitionWith),
       ...examplesOf("rules").map(({ text }) => parse(text) as unknown),
+      // This one is too long for a file: see client-limits.test.ts.
+      { ...BASE, clients: { shop: { read: [`${"x".repeat(MAX_CLIENT_BYTES)}/`] } } },
     ];
     const broken = definitions.flatMap((definition) => {
       const { data } = definitionSchema.safeParse(definition);
