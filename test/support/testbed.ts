@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, vi } from "vitest";
+import type { Clients } from "../../lib/cluster/definition-clients";
 import type { SettingsInput } from "../../lib/cluster/settings";
 import { TRAITS } from "../../lib/cluster/traits";
 import type { Changes } from "../../lib/operations/phases/plan";
@@ -20,6 +21,7 @@ export interface Edit {
   /** An exact release. @default - that of the previous edit, and at first the default release */
   readonly release?: string;
   readonly auth?: boolean | "keep" | undefined;
+  readonly clients?: Clients | undefined;
 }
 
 /** The start of the first member's process, or the moment at which the output matches. */

@@ -31,13 +31,14 @@ export function awsDriver(lab: Lab): Driver {
     wrap: (words) => project.namespace.command(words, "/"),
     timeout: `${HANG_MS / 2000}s`,
     nameOf,
-    async define({ members, settings, etcd, auth }) {
+    async define({ members, settings, etcd, auth, clients }) {
       const { release } = etcd;
       if (!checksums.has(release)) checksums.set(release, await mirror.add(etcd));
       const base = labDefinition(mirror);
       const definition = {
         ...base,
         auth,
+        clients,
         aws: { ...base.aws, permissionsBoundary: boundaryArn() },
         members: members.map((member) => ({ name: nameOf(member), address: addressOf(member) })),
         etcd: {

@@ -1,4 +1,5 @@
 import type { Target } from "../../../lib/cluster/cluster";
+import type { Clients } from "../../../lib/cluster/definition-clients";
 import type { SettingsInput } from "../../../lib/cluster/settings";
 import type { RunningCli } from "../captured-program";
 import type { TestEtcd } from "../etcd";
@@ -17,6 +18,7 @@ export interface Definition {
   readonly members: readonly Member[];
   readonly settings?: SettingsInput | undefined;
   readonly auth?: boolean | "keep" | undefined;
+  readonly clients?: Clients | undefined;
   readonly etcd: TestEtcd;
 }
 

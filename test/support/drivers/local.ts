@@ -25,13 +25,14 @@ export async function localDriver(): Promise<Driver> {
     wrap: (words) => words,
     timeout: "120s",
     nameOf,
-    define: ({ members, settings, etcd, auth }) =>
+    define: ({ members, settings, etcd, auth, clients }) =>
       project.write(
         "cluster.yaml",
         stringify({
           name,
           target: "local",
           auth,
+          clients,
           members: members.map((member) => ({ name: nameOf(member) })),
           etcd: { settings },
           local: { clientPort: firstPort, peerPort: firstPort + 1, portStep: 2, etcdPath: etcd.etcd },

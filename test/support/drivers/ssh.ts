@@ -20,12 +20,12 @@ export function sshDriver(lab: SshLab, booted: readonly string[] = []): Driver {
     wrap: (words) => lab.host.namespace.command(words, lab.folder),
     timeout: TIMEOUT,
     nameOf,
-    async define({ members, settings = {}, etcd, auth }) {
+    async define({ members, settings = {}, etcd, auth, clients }) {
       const missing = members.map(machineName).filter((name) => !machines.has(name));
       await lab.add(...missing);
       for (const name of missing) machines.add(name);
       const placed = members.map((one) => ({ name: nameOf(one), address: lab.address(machineName(one)) }));
-      await lab.define({ members: placed, settings, etcd, auth });
+      await lab.define({ members: placed, settings, etcd, auth, clients });
     },
     start: (words) => lab.start(words),
     fingerprint: () => lab.fingerprint([...machines].filter((name) => lab.machine(name).isOn)),

@@ -35,6 +35,11 @@ export class Application {
     return this.program.lines.filter(({ kind }) => kind === "watching").length;
   }
 
+  /** How many of its writes and watches were denied. */
+  get denials(): number {
+    return this.program.lines.filter(({ kind }) => kind.endsWith("denied")).length;
+  }
+
   /** The keys that its watches have reported. */
   get seen(): string[] {
     return this.program.lines.flatMap((event) => (event.kind === "saw" ? event.key : []));

@@ -71,6 +71,7 @@ export interface LabDefinition {
     false | { readonly folder?: string; readonly maxDiskPercent?: number; readonly copyCommand?: string };
   readonly tls?: ClusterDefinition["tls"];
   readonly auth?: boolean | "keep" | undefined;
+  readonly clients?: ClusterDefinition["clients"];
 }
 
 /**
@@ -138,7 +139,7 @@ export class SshLab {
   /** Changes `cluster.yaml`. Other keys keep their values. */
   async define(changes: LabDefinition): Promise<void> {
     this.definition = { ...this.definition, ...changes };
-    const { members, ssh, settings, backup, tls, auth, etcd = this.etcd } = this.definition;
+    const { members, ssh, settings, backup, tls, auth, clients, etcd = this.etcd } = this.definition;
     const { release } = etcd;
     if (!this.checksums.has(release)) this.checksums.set(release, await this.mirror.add(etcd));
     const sha256 = { [this.mirror.architecture]: this.checksums.get(release) };
@@ -151,6 +152,7 @@ export class SshLab {
       ssh,
       tls,
       auth,
+      clients,
       etcd: {
         release,
         sha256,
