@@ -22,7 +22,11 @@ class ShopStack extends TerraformStack {
     // Relative to the stack's folder. CDKTF's default is an absolute path, which differs by checkout.
     new LocalBackend(this, { path: "../../../terraform.shop.tfstate" });
     new AwsProvider(this, "aws", { region });
-    const etcd = new EtcdCluster(this, "etcd", { name: "shop" });
+    const etcd = new EtcdCluster(this, "etcd", {
+      name: "shop",
+      // curl uses etcd's HTTP gateway, which requires a password. A gRPC client needs only its certificate.
+      clients: { [CLIENT]: { readWrite: ["/checkout/"], password: true } },
+    });
     const group = this.securityGroup(etcd);
     etcd.allowFrom(group);
 
@@ -34,10 +38,8 @@ class ShopStack extends TerraformStack {
         ],
       }),
     });
-    // The instance gets its private key from the cluster's bucket. User data and Terraform's state do not contain it.
+    // The instance gets its key and password from the cluster's bucket, not from user data or Terraform's state.
     // The role gets access only after the deploy's check, so the instance retries the download without a limit.
-    // After the deploy, give the application its keys in etcd:
-    // npx cdktf-etcd grant checkout --prefix /checkout/ --read --write --stack cdktf.out/stacks/shop
     const files = etcd.grantClient(CLIENT, role);
 
     new Instance(this, "instance", {
@@ -49,16 +51,24 @@ class ShopStack extends TerraformStack {
       vpcSecurityGroupIds: [group.id],
       iamInstanceProfile: new IamInstanceProfile(this, "profile", { role: role.name }).name,
       metadataOptions: { httpTokens: "required" },
-      // The last line only tests the connection. Replace it with your application, which must retry its requests until
-      // the grant. The output is in /var/log/cloud-init-output.log.
+      // The script writes one key: replace that part with your application. `printf` is built into the shell, so no
+      // command line shows the password. The output is in /var/log/cloud-init-output.log.
       userData: `#!/bin/sh
 umask 077
 mkdir -p /etc/${CLIENT}
 cd /etc/${CLIENT}
-for url in ${files.caUrl} ${files.certUrl} ${files.keyUrl}; do
+for url in ${files.caUrl} ${files.certUrl} ${files.keyUrl} ${files.passwordUrl!}; do
   until aws s3 cp --region ${region} $url .; do sleep 5; done
 done
-until curl --fail --cacert ca.crt --cert client.crt --key client.key ${etcd.endpoints[0]}/health; do sleep 5; done
+
+api=${etcd.endpoints[0]}/v3
+post() { curl -fsS --max-time 10 --cacert ca.crt --cert client.crt --key client.key "$@"; }
+login() {
+  printf '{"name":"${CLIENT}","password":"%s"}' "$(cat password)" | post -d @- $api/auth/authenticate |
+    sed 's/.*"token":"\\([^"]*\\)".*/Authorization: \\1/' >header
+}
+put() { post -H @header -d '{"key":"${btoa("/checkout/status")}","value":"${btoa("started")}"}' $api/kv/put; }
+until login && put; do sleep 5; done
 `,
       // Otherwise, each new image of Amazon Linux replaces the instance.
       lifecycle: { ignoreChanges: ["ami"] },

@@ -61,7 +61,8 @@ test(
     expect(stacks).toHaveLength(examples.length);
     for (const stack of stacks)
       await node(`${PACKAGE}/dist/bin/cdktf-etcd.js`, "pki", "init", "--stack", `cdktf.out/stacks/${stack}`);
-    expect(existsSync(join(project, "pki/shop/clients/checkout.key"))).toBe(true);
+    for (const file of ["checkout.key", "checkout.password"])
+      expect(existsSync(join(project, "pki/shop/clients", file))).toBe(true);
     // Like `cdktf deploy`, which synthesizes again, now with the certificates.
     for (const example of examples) await node(`${basename(example, ".ts")}.js`);
     for (const stack of stacks) expect(longLines(await stackText(stack))).toEqual([]);
