@@ -15,7 +15,7 @@ export const OPTIONS = {
     "connect through ssm (AWS Session Manager) or ssh, for members in a private network",
   ],
   user: ["--user <name>", "etcd user, as NAME or NAME:PASSWORD; prefer ETCDCTL_PASSWORD for the password"],
-  client: ["--client <name>", "client certificate created by `pki issue --client` (default: operator)"],
+  client: ["--client <name>", "client whose certificate and password in pki/ are used (default: operator)"],
   cert: ["--cert <file>", "client certificate (PEM)"],
   key: ["--key <file>", "private key of the client certificate (PEM)"],
   callTimeout: ["--call-timeout <duration>", "timeout of each request (default: 5s)"],

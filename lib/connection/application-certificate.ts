@@ -51,10 +51,7 @@ export async function configurationFor(
   throw new UsageError(
     `${application} needs its own certificate, but ${certFile} belongs to an administrator or a member`,
     {
-      remedy:
-        options.client === undefined
-          ? remedies.join("\nor ")
-          : `delete ${certFile}, and run this command again`,
+      remedy: options.client === undefined ? remedies.join("\nor ") : "use --client with a new name",
     },
   );
 }

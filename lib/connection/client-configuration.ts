@@ -1,8 +1,10 @@
 import { resolve } from "node:path";
-import { parseEndpoints } from "../client";
+import { commonNameOf, parseEndpoints } from "../client";
 import { UsageError } from "../common/errors";
-import type { EndpointOptions } from "./endpoint-options";
-import { resolveEndpoints } from "./endpoints";
+import { printWarning } from "../common/print";
+import { missingLogin } from "./denied";
+import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
+import { clientLogin, resolveEndpoints } from "./endpoints";
 import { etcdctlVariables } from "./etcdctl-environment";
 
 /** Endpoints and credentials for an application or etcdctl. */
@@ -22,7 +24,9 @@ export interface ClientConfiguration {
    * Name of the etcd user who logs in with a password. The password is not included.
    * @default - the common name of the client certificate, if there is one
    */
-  readonly user?: string;
+  readonly user?: string | undefined;
+  /** Absolute path of the file whose first line is the user's password. @default - unknown */
+  readonly passwordFile?: string | undefined;
 }
 
 /**
@@ -46,10 +50,11 @@ export async function clientConfiguration({
   const variables = etcdctlVariables(process.env);
   const isGiven = options.endpoints !== undefined;
   // Otherwise, the variables may be for another cluster: an earlier `connect` has set them.
-  const { cluster, tls } = await resolveEndpoints(options, isGiven ? variables : etcdctlVariables({}));
+  const resolved = await resolveEndpoints(options, isGiven ? variables : etcdctlVariables({}));
+  const { cluster, tls } = resolved;
   const endpoints = parseEndpoints(cluster).map(({ url }) => url);
   const clusterName = cluster.expectation?.clusterName;
-  const configuration = { clusterName, endpoints, ...(user === undefined ? {} : { user }) };
+  const configuration = { clusterName, endpoints, ...loginOf({ ...options, user }, resolved) };
   if (!endpoints.some((endpoint) => endpoint.startsWith("https:"))) return configuration;
 
   if (tls?.caFile === undefined) {
@@ -66,4 +71,18 @@ export async function clientConfiguration({
       keyFile: tls.keyFile && resolve(tls.keyFile),
     },
   };
+}
+
+function loginOf(
+  options: EndpointOptions,
+  resolved: ResolvedEndpoints,
+): Pick<ClientConfiguration, "user" | "passwordFile"> {
+  const { client, user = client } = options;
+  const passwordFile = clientLogin(options, resolved)?.passwordFile;
+  if (passwordFile !== undefined && user === client) return { user, passwordFile: resolve(passwordFile) };
+
+  if (client !== undefined && (options.user ?? commonNameOf(resolved.tls)) === undefined) {
+    printWarning(missingLogin(options));
+  }
+  return { user: options.user };
 }

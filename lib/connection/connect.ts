@@ -147,7 +147,7 @@ export async function explainFailure(
   }
   // Without `user`, the problem is that the certificate's user does not exist.
   if (error.kind === "permission-denied" || (error.kind === "wrong-password" && user === undefined)) {
-    const { message, remedy } = explainDenied(options, { tls, user: user?.name });
+    const { message, remedy } = explainDenied(options, { tls, user: user?.name, expectation });
     return restate(error, error.kind, message, { remedy });
   }
   return GUESSED.test(error.kind) ? withDiagnosis(error, connection) : error;

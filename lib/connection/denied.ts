@@ -1,27 +1,28 @@
+import { entryAdvice } from "../access/client-advice";
 import { commonNameOf, type TlsOptions } from "../client";
 import { OPERATOR } from "../cluster/pki-layout";
 import { AS_OPERATOR, commandFor } from "../common/advice";
 import { type Diagnostic } from "../common/errors";
 import { quoteForShell } from "../common/messages";
+import type { ClusterExpectation } from "../verification";
 import type { EndpointOptions } from "./endpoint-options";
 
 interface Client {
   readonly tls: TlsOptions | undefined;
   /** The etcd user, as `name` or `name:password`. @default - the client certificate's common name */
   readonly user: string | undefined;
+  readonly expectation?: ClusterExpectation | undefined;
 }
 
 /**
  * Returns the message and remedy to print for etcd's "permission denied" error. The remedy depends on the denied user,
  * and is usually a command that lists the user's permissions.
  */
-export function explainDenied(options: EndpointOptions, { tls, user }: Client): Diagnostic {
+export function explainDenied(options: EndpointOptions, { tls, user, expectation }: Client): Diagnostic {
   const name = user?.replace(/:.*/s, "") ?? commonNameOf(tls) ?? "";
   if (name === "") {
-    return {
-      message: "permission denied: the client certificate has no common name, so it names no user",
-      remedy: "log in with --user NAME, and put the password in ETCDCTL_PASSWORD",
-    };
+    const { message, remedy } = missingLogin(options);
+    return { message: `permission denied: ${message}`, remedy };
   }
 
   const isOwnCertificate = [options.user, options.client, options.cert, options.endpoints].every(
@@ -36,8 +37,14 @@ export function explainDenied(options: EndpointOptions, { tls, user }: Client): 
       remedy: ["to grant it, log in as root:", ...commands.map((command) => `  ${command}`)].join("\n  "),
     };
   }
+
+  const { declared, ours = [] } = expectation?.clients ?? {};
+  if (declared !== undefined && !ours.includes(name)) {
+    const added = { name, needsPassword: commonNameOf(tls) === undefined, hasKey: true };
+    return { message: `permission denied for user ${name}`, remedy: entryAdvice(declared(), added) };
+  }
   // A new application has a certificate before it has a user.
-  if (options.client === name && name !== OPERATOR) {
+  if (declared === undefined && options.client === name && name !== OPERATOR) {
     return {
       message: `permission denied for user ${name}`,
       remedy: `to give it access to keys, run: ${commandFor(`grant ${name} --prefix PREFIX --read --write`, AS_OPERATOR)}`,
@@ -45,7 +52,19 @@ export function explainDenied(options: EndpointOptions, { tls, user }: Client): 
   }
   return {
     message: `permission denied for user ${name}`,
-    remedy: `the command \`grant\` creates users and permissions; to list the permissions of this user, run: ${commandFor("etcdctl")} user get ${quoteForShell(name)} --detail`,
+    remedy: `access comes from clients in the definition, or else from the command \`grant\`; to list the permissions of this user, run: ${commandFor("etcdctl")} user get ${quoteForShell(name)} --detail`,
+  };
+}
+
+/** Explains how to log in with a certificate that has no common name. */
+export function missingLogin({ client }: EndpointOptions): Diagnostic {
+  const remedy = "log in with --user NAME, and put the password in ETCDCTL_PASSWORD";
+  return {
+    message: "the client certificate has no common name, so it names no user",
+    remedy:
+      client === undefined
+        ? remedy
+        : `copy ${client}.password beside the certificate, from a machine that has it; or ${remedy}`,
   };
 }
 

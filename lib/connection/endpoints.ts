@@ -1,12 +1,15 @@
+import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";
-import { TARGETS } from "../cluster/cluster";
+import { commonNameOf } from "../client";
+import { TARGETS, type Cluster } from "../cluster/cluster";
+import { pkiLayout } from "../cluster/pki-layout";
 import { TRAITS } from "../cluster/traits";
 import { addToRunContext } from "../common/advice";
 import { UsageError } from "../common/errors";
 import { joinAnd } from "../common/messages";
 import { printNotice } from "../common/print";
 import { readTlsFiles, type GivenUser } from "../project/credentials";
-import { definitionFile } from "../project/definition-file";
+import { definitionFile, ignoreOwnError, loadCluster } from "../project/definition-file";
 import { oneOf } from "../project/options";
 import { OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
 import type { EndpointOptions, ResolvedEndpoints } from "./endpoint-options";
@@ -46,10 +49,22 @@ export async function resolveEndpoints(
   // Imported only if needed, because loading zod takes as long as the requests to three members.
   const { fromDeploy } = await import("./cluster-endpoints.js");
   // A deployed cluster has its own certificates, so those in etcdctl's variables are not used.
-  const resolved = await fromDeploy(options);
+  const clients = options.client === undefined ? undefined : (await selectedDefinition(options))?.clients;
+  const resolved = await fromDeploy({ ...options, clients });
   const hasTls = resolved.tls !== undefined;
   reportIgnored(options, variables, hasTls);
-  return { ...resolved, user: userOf(options, hasTls ? { ...variables, user: undefined } : variables) };
+  const user = userOf(options, hasTls ? { ...variables, user: undefined } : variables);
+  return { ...resolved, user: user ?? clientLogin(options, resolved) };
+}
+
+/** Returns the user of `--client`, if its certificate has no common name, and its password is on this machine. */
+export function clientLogin(
+  { client }: EndpointOptions,
+  { tls, outputs }: Omit<ResolvedEndpoints, "user">,
+): GivenUser | undefined {
+  if (client === undefined || outputs === undefined || commonNameOf(tls) !== undefined) return undefined;
+  const passwordFile = pkiLayout(outputs).passwordFile(client);
+  return existsSync(passwordFile) ? { text: client, origin: "--client", passwordFile } : undefined;
 }
 
 /**
@@ -59,9 +74,17 @@ export async function resolveEndpoints(
  * @throws {CdktfEtcdError} if the name cannot be read
  */
 export async function selectedClusterName(options: EndpointOptions): Promise<string | undefined> {
+  return hasOwnEndpoints(options) ? undefined : (await import("./deployed.js")).definedName(options);
+}
+
+/** Returns the definition that a command applies to, for advice; undefined if it is invalid, or endpoints are given. */
+export async function selectedDefinition(options: EndpointOptions): Promise<Cluster | undefined> {
+  return hasOwnEndpoints(options) ? undefined : loadCluster(options).catch(ignoreOwnError);
+}
+
+function hasOwnEndpoints(options: EndpointOptions): boolean {
   const variables = selectsCluster(options) ? undefined : etcdctlVariables(process.env);
-  if ((options.endpoints ?? variables?.endpoints ?? variables?.discoverySrv) !== undefined) return undefined;
-  return (await import("./deployed.js")).definedName(options);
+  return (options.endpoints ?? variables?.endpoints ?? variables?.discoverySrv) !== undefined;
 }
 
 function userOf({ user }: EndpointOptions, variables: EtcdctlVariables): GivenUser | undefined {

@@ -20,6 +20,7 @@ import {
   type EtcdctlConnection,
 } from "../connection/etcdctl-environment";
 import { openSockets, type TunnelSockets } from "../connection/tunnel-sockets";
+import { parseUser } from "../project/credentials";
 import { definitionFile, ignoreOwnError, loadCluster } from "../project/definition-file";
 import { deployedOn } from "../targets";
 import { status, type ClusterConnection } from "../verification";
@@ -66,6 +67,7 @@ async function runOnMembers(args: readonly string[], options: EtcdctlOptions, si
   const { flags, words } = splitArguments(args);
   const members = await resolveMembers(options);
   const { cluster, tls, user, outputs } = members;
+  const password = user?.passwordFile && parseUser(user, undefined).password;
   const isDefined = cluster.expectation !== undefined;
   const { file } = await findProgram("etcdctl", isDefined ? options : undefined, signal, outputs);
 
@@ -88,7 +90,7 @@ async function runOnMembers(args: readonly string[], options: EtcdctlOptions, si
     signal.throwIfAborted();
     const connection = { endpoints: sockets?.endpoints ?? endpoints, tls, user: user?.text };
     return await runCommand([file, ...args], {
-      env: environmentFor(connection, flags),
+      env: environmentFor(connection, flags, password),
       onErrorOutput: (text) => {
         // The message can arrive in two parts.
         if (!isDenied(errors)) errors = errors.slice(-100) + text;
@@ -97,7 +99,7 @@ async function runOnMembers(args: readonly string[], options: EtcdctlOptions, si
   } finally {
     // With a token, etcdctl ignores the user.
     if (isDenied(errors) && !flags.some((flag) => flag.startsWith("--auth-jwt-token"))) {
-      const { message, remedy } = explainDenied(options, { tls, user: user?.text });
+      const { message, remedy } = explainDenied(options, { ...route, user: user?.text });
       printNotice(`${message}\n  ${remedy}`);
     }
 
@@ -106,9 +108,14 @@ async function runOnMembers(args: readonly string[], options: EtcdctlOptions, si
   }
 }
 
-function environmentFor(connection: EtcdctlConnection, flags: readonly string[]): NodeJS.ProcessEnv {
+function environmentFor(
+  connection: EtcdctlConnection,
+  flags: readonly string[],
+  password: string | undefined,
+): NodeJS.ProcessEnv {
   return {
     ...process.env,
+    ...(password === undefined ? {} : { ETCDCTL_PASSWORD: password }),
     // etcdctl rejects a flag whose variable is set.
     ...Object.fromEntries(flags.map((flag) => [variableOf(flag), undefined])),
     ...etcdctlEnvironment(connection),

@@ -2,8 +2,11 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { parse } from "node:path";
+import { entryAdvice } from "../access/client-advice";
+import { ROOT } from "../access/users";
 import type { TlsOptions, UserCredentials } from "../client";
 import type { TlsFiles } from "../cluster/cluster";
+import type { Clients } from "../cluster/definition-clients";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { OPERATOR, PKI_ROOT, pkiLayout } from "../cluster/pki-layout";
 import { quotedCommand } from "../common/advice";
@@ -31,6 +34,8 @@ export interface GivenUser {
   readonly text: string;
   /** Name of the command line option or environment variable that gave the user, for error messages. */
   readonly origin: string;
+  /** Path of the user's password, which overrides ETCDCTL_PASSWORD. @default - none */
+  readonly passwordFile?: string | undefined;
 }
 
 /**
@@ -39,7 +44,10 @@ export interface GivenUser {
  * @param password value of ETCDCTL_PASSWORD, used if `text` has no password
  * @throws {UsageError} if the name or the password is missing
  */
-export function parseUser({ text, origin }: GivenUser, password: string | undefined): UserCredentials {
+export function parseUser(user: GivenUser, password: string | undefined): UserCredentials {
+  const { text, origin, passwordFile } = user;
+  if (passwordFile !== undefined) return { name: text, password: readPassword(passwordFile, "the password") };
+
   const [, name = "", ownPassword] = /^([^:]*)(?::(.*))?$/s.exec(text)!;
   if (name === "") {
     throw new UsageError(`${origin} has no user name`, { remedy: "use NAME or NAME:PASSWORD" });
@@ -129,10 +137,12 @@ export function readTlsFiles(options: TlsFileOptions, fallback: TlsFileSource): 
 
 /** Options that select a client certificate. */
 export interface ClientCertificateOptions extends TlsFileOptions {
-  /** Name of a certificate that `pki issue --client` created. @default operator */
+  /** Name of a client whose certificate is in `pki/`. @default operator */
   readonly client?: string | undefined;
   /** Value of `--stack`. It is only used to repeat that option in the commands that error messages suggest. */
   readonly stack?: string | undefined;
+  /** The `clients` of the definition, for the advice if a certificate is missing. @default - it has none */
+  readonly clients?: Clients | undefined;
 }
 
 /**
@@ -143,7 +153,7 @@ export interface ClientCertificateOptions extends TlsFileOptions {
  * @throws {ExternalError} if `--client` is given, and one of its files is missing
  */
 export function clientFiles(
-  { client, stack, ...options }: ClientCertificateOptions,
+  { client, stack, clients, ...options }: ClientCertificateOptions,
   { name: clusterName, target, tls: operator }: ClusterOutputs,
 ): TlsFiles | undefined {
   if (client === undefined) return operator;
@@ -166,7 +176,13 @@ export function clientFiles(
   const { certFile, keyFile } = layout.client(client);
   const missing = [operator.caFile, certFile, keyFile].filter((file) => !existsSync(file));
   if (missing.length === 0) return { caFile: operator.caFile, certFile, keyFile };
-  const advice = pkiAdvice({ stackOption: stack }).issueClient(client);
+
+  let advice = pkiAdvice({ stackOption: stack }).issueClient(client);
+  if (clients !== undefined && client !== OPERATOR && client !== ROOT) {
+    if (!Object.hasOwn(clients, client)) advice = entryAdvice([], { name: client });
+    // `up` does not replace a certificate whose key is on a different machine.
+    else if (missing.includes(certFile)) advice = `run ${quotedCommand("up")}`;
+  }
   throw new ExternalError(`${missing.join(", ")} not found`, {
     remedy: `${UPDATE_PKI}\nto create it, ${advice} on the machine with the CA keys`,
   });

@@ -65,7 +65,7 @@ describe("with auth: true", () => {
     await run("verify --checks full-access --strict");
   });
 
-  test("connect: replaces Patroni's ordinary certificate and user, and prints the password only on request", async () => {
+  test("connect: replaces Patroni's ordinary certificate and user, and prints the password", async () => {
     await run("pki issue --client patroni");
     await run("grant patroni --prefix /service/db/ --read --write");
     for (const user of ["operator", "kube-apiserver"])
@@ -75,9 +75,7 @@ describe("with auth: true", () => {
     const { stdout, stderr } = await run(PATRONI);
     expect(stderr).toBe("");
     expect(stdout).toContain("must start with /service/db/");
-    expect(stdout).not.toContain(password);
-    const full = await run(`${PATRONI} --password-file pki/e2e.local/clients/patroni.password`);
-    expect(parse(full.stdout)).toMatchObject({
+    expect(parse(stdout)).toMatchObject({
       etcd3: { hosts: [`127.0.0.1:${project.firstPort}`], protocol: "https", username: "patroni", password },
     });
     await run("grant patroni --prefix /service/db/ --write --revoke");
@@ -88,8 +86,9 @@ describe("with auth: true", () => {
   test("etcdctl and services: advise --user for a certificate without a common name", async () => {
     const file = "pki/e2e.local/clients/patroni";
     const env = { ETCDCTL_PASSWORD: read("clients/patroni.password").trim(), ETCDCTL_COMMAND_TIMEOUT: "30s" };
+    await run("etcdctl --client patroni get /service/db/a");
     for (const command of [
-      "etcdctl --client patroni get /service/db/a",
+      `etcdctl --cert ${file}.crt --key ${file}.key get /service/db/a`,
       `services list --prefix /service/db/ --cert ${file}.crt --key ${file}.key`,
     ]) {
       expect(await fails(command)).toMatch(/has no common name.*\n.*--user NAME.*ETCDCTL_PASSWORD/);

@@ -91,6 +91,7 @@ describe("connect: for a cluster that was deployed elsewhere", () => {
       endpoints: ["http://10.0.0.11:2379", "http://10.0.0.12:2381"],
       tls: null,
       user: null,
+      passwordFile: null,
     });
     const files = ["--cacert", "ca.crt", "--cert", "app.crt", "--key", "app.key"];
     expect(JSON.parse(await connect(...endpoints, ...files, "--output", "json"))).toMatchObject({
@@ -255,13 +256,13 @@ describe("connect: an application does not get a key with full access", () => {
     await deployedWithPki();
     for (const client of ["operator", "root", "etcd-0"]) await refusal("--client", client, ...K3S);
 
-    const options = ["--client", "k3s", ...K3S];
     copyPair(`${PKI}/clients/operator`, `${PKI}/clients/k3s`);
-    const [, file = ""] = /delete (\S+), and run this command again/.exec(await refusal(...options)) ?? [];
-    rmSync(file);
+    expect(await refusal("--client", "k3s", ...K3S)).toContain("use --client with a new name");
+
+    const options = ["--client", "k3s-2", ...K3S];
     const [, command = ""] = /cdktf-etcd (pki .*)/.exec((await cli("connect", ...options)).stderr) ?? [];
     await cli(...command.split(" "));
-    expect(await connect(...options)).toContain("k3s.key");
+    expect(await connect(...options)).toContain("k3s-2.key");
   });
 
   test("from the files in tls, or a different certificate of their user", async () => {

@@ -57,14 +57,15 @@ test("init: recommends aws.state before the deploy, and its comment is a valid d
   expect(await loadCluster({})).toMatchObject({ aws: { state: { bucket: "my-terraform-states" } } });
 });
 
-test.each(TARGETS)(
-  "init: for %s, sets auth: true, and names the command that gives access",
-  async (target) => {
-    await cli("init", "--target", target);
-    expect(read("cluster.yaml")).toMatch(/grant[^]*docs\/applications\.md#give-an-application-access/);
-    expect((await loadCluster({})).auth).toBe(true);
-  },
-);
+test.each(TARGETS)("init: for %s, sets auth: true, and its example of clients is valid", async (target) => {
+  await cli("init", "--target", target);
+  expect(read("cluster.yaml")).toMatch(/clients[^]*docs\/applications\.md#give-an-application-access/);
+  expect(await loadCluster({})).toMatchObject({ auth: true });
+  expect((await loadCluster({})).clients).toBeUndefined();
+
+  writeFileSync("cluster.yaml", read("cluster.yaml").replace(/^# (clients:\n)# /m, "$1"));
+  expect((await loadCluster({})).clients).toMatchObject({ "my-app": { readWrite: ["/my-app/"] } });
+});
 
 test("init: quotes a name that YAML would not read as a string", async () => {
   await cli("init", "null");

@@ -19,17 +19,23 @@ export function declare(program: CliCommand): void {
     .option("--user <name>", "etcd user to log in as, with the password from ETCDCTL_PASSWORD")
     .option(
       "--password-file <file>",
-      "with --output patroni: file with the password to print, or - for stdin",
+      "with --output patroni: file with the password to print, or - for stdin (default: that of --client)",
     )
     .option("-o, --output <format>", "shell, json, kubeadm, kube-apiserver, k3s or patroni", "shell")
     .runs((signal, options: ConnectOptions) => connect(options, signal))
-    .examples([
-      "connect > etcdctl.sh && . ./etcdctl.sh && etcdctl endpoint health",
-      "connect --client my-app --output json",
-      "connect --endpoints https://10.0.0.11:2379,https://10.0.0.12:2379 --cacert ca.crt --user my-app",
-      "connect --client kube-apiserver --output kubeadm",
-      "connect --client patroni --output patroni",
-    ]);
+    .examples(
+      [
+        "connect > etcdctl.sh && . ./etcdctl.sh && etcdctl endpoint health",
+        "connect --client my-app --output json",
+        "connect --endpoints https://10.0.0.11:2379,https://10.0.0.12:2379 --cacert ca.crt --user my-app",
+        "connect --client kube-apiserver --output kubeadm",
+        "connect --client patroni --output patroni",
+      ],
+      `
+If the certificate of --client has no common name, the client logs in with the password beside it.
+The formats shell and json name that file. The format patroni contains the password itself.
+`,
+    );
 }
 
 interface ConnectOptions extends EndpointOptions {
@@ -55,15 +61,18 @@ async function connect(
       `--user cannot be combined with --output ${format}: Kubernetes logs in with its certificate`,
     );
   }
-  const password = passwordFile === undefined ? undefined : readPassword(passwordFile);
+  const given = passwordFile === undefined ? undefined : readPassword(passwordFile);
 
   const { applicationConfiguration } = await import("../../operations/auth/application-access.js");
   const { applicationFormats } = await import("../output/client-configuration/applications.js");
   const application = format === "kubeadm" ? "kube-apiserver" : format;
   const configuration = await applicationConfiguration(application, options, signal);
-  if (password !== undefined && configuration.user === undefined) {
+  if (given !== undefined && configuration.user === undefined) {
     throw new UsageError("--password-file requires --user, or a client whose certificate has no common name");
   }
+
+  const password =
+    given ?? (configuration.passwordFile && readPassword(configuration.passwordFile, "the password"));
   printLine(applicationFormats[format]({ ...configuration, password }));
 }
 
@@ -89,7 +98,7 @@ function requireChosenCertificate({ client, cert, endpoints }: EndpointOptions):
     "--output json requires --client or --cert, because the operator's key has full access",
     {
       remedy: [
-        "for an application, use --client NAME with a certificate from `pki issue`, or else --cert and --key",
+        "for an application, use --client NAME with its name, or else --cert and --key",
         "for an administrator, use --client operator",
       ].join("\n"),
     },

@@ -1,4 +1,5 @@
 import { Option } from "commander";
+import { entryAdvice } from "../../access/client-advice";
 import { parsePrefix, prefixProblem } from "../../common/prefix";
 import { ROOT } from "../../access/users";
 import { openWatchesWarning } from "../../access/watch-mark";
@@ -8,6 +9,7 @@ import { commandFor } from "../../common/advice";
 import { allOf, ExternalError, UsageError } from "../../common/errors";
 import { printLine, printNotice, printWarning } from "../../common/print";
 import { withMembers, type ConnectionOptions } from "../../connection/connect";
+import { definitionLabel, refuseIfDeclared } from "../../operations/auth/declared-users";
 import {
   grantAccess,
   listPermissions,
@@ -25,7 +27,7 @@ import { renderJson, renderText } from "../output/permissions";
 export function declare(program: CliCommand): void {
   program
     .command("grant [user]")
-    .description("Grant, revoke and list the permissions of etcd users")
+    .description("List the permissions of etcd users; without `clients`, also grant and revoke them")
     .option("-p, --prefix <prefix>", "key prefix that ends in / or *; can be repeated", repeated)
     .option("--all-keys", "all keys; with --revoke, all permissions of the user's own role")
     .option("--read", "allow get, list and watch")
@@ -56,6 +58,9 @@ export function declare(program: CliCommand): void {
         "grant --output json",
       ],
       `
+If the definition has the key clients, this command only lists. To change a user, edit its entry
+there, and deploy it. The rest of this text is for clusters without that key.
+
 To grant access, use --prefix or --all-keys, with --read, --write or both. This creates the user,
 and a role of the same name with the permissions. Without these options, the command only lists
 the permissions of the user, or of all users. If authentication is enabled, you must connect as a
@@ -88,11 +93,16 @@ async function grant(name: string | undefined, options: GrantOptions, signal: Ab
     request: () => parseGrantRequest(name, options),
   });
 
-  await withMembers(options, signal, async (client, connection) => {
+  await withMembers(options, signal, async (client, connection, outputs) => {
+    if (request !== undefined) await refuseIfDeclared(client, request, { options, connection, outputs });
+
+    const declared = connection.expectation?.clients?.declared;
+    const declaredIn = declared && definitionLabel(options);
+    const createAdvice = declared && ((user: string) => entryAdvice(declared(), { name: user }));
     const report = await (request === undefined
-      ? listPermissions(client, name, signal)
+      ? listPermissions(client, name, signal, createAdvice)
       : change(client, request, connection, signal));
-    printLine(format === "json" ? renderJson(report) : renderText(report, request));
+    printLine(format === "json" ? renderJson(report, declaredIn) : renderText(report, request, declaredIn));
 
     if (request !== undefined) warnAboutPassword(request, report);
     if (report.hasOpenWatches) printWarning(openWatchesWarning(connection.expectation?.restartNeedsDowntime));
@@ -167,7 +177,7 @@ function checkOptions(name: string | undefined, options: GrantOptions, isList: b
   if (!revoke && !hasEmptyPrefix) messages.push(...prefixes.flatMap((prefix) => prefixProblem(prefix) ?? []));
   if (messages.length > 0) {
     throw new UsageError(messages.join("; "), {
-      remedy: `For example: ${commandFor("grant")} my-app --prefix /micro/user-srv/ --read --write`,
+      remedy: `For example: ${commandFor("grant")} my-app --prefix /micro/user-srv/ --read --write\nif the definition has clients, edit that key instead`,
     });
   }
 }

@@ -1,9 +1,11 @@
 import { once } from "node:events";
+import { entryAdvice, readWrite } from "../../access/client-advice";
 import { untilAborted } from "../../client";
 import { allOf, ExternalError, UsageError } from "../../common/errors";
 import { oneLine, reasonOf } from "../../common/messages";
 import { printLine, printNotice } from "../../common/print";
 import type { ConnectionOptions } from "../../connection/connect";
+import { selectedDefinition } from "../../connection/endpoints";
 import { goNamingLayout, microLayout, type Layout, type Registration } from "../../discovery";
 import { runCommand } from "../../operations/run-command";
 import { followServices, withRegistry, type WatchRecord } from "../../operations/services";
@@ -36,6 +38,7 @@ export function declare(program: CliCommand): void {
       .command(usage)
       .description(description)
       .connectionOptions(examples, details)
+      .commonOptions("client")
       .option(
         "--layout <name>",
         "key layout: micro, or go (as written by etcd's Go package naming/endpoints)",
@@ -72,7 +75,7 @@ command, signals are forwarded to it, and its exit code is returned.
 
   command("list [service]", "List the instances of one service, or of all", [
     "services list",
-    "services list user-srv/login --output json",
+    "services list user-srv/login --client my-app --output json",
   ])
     .option("-o, --output <format>", "table or json", "table")
     .runs((signal, name: string | undefined, options: ListOptions) => list(name, options, signal));
@@ -163,13 +166,29 @@ async function register(
     ttlSeconds: () => (options.ttl === undefined ? undefined : durationMs("--ttl", options.ttl) / 1000),
   });
   const { instance, endpoint } = options;
+  const advice = await declarationAdvice(options);
   return withRegistry(options, layout, signal, (registry): Promise<number> => {
     const registration = registry.register({ service, instance, endpoint, metadata, ttlSeconds });
-    logRegistration(registration);
+    logRegistration(registration, advice);
     return command.length === 0
       ? untilInterrupted(registration, signal)
       : whileRunning(command, registration, signal);
   });
+}
+
+/** Returns a function that says which entry gives access to a prefix; undefined if the definition has no `clients`. */
+async function declarationAdvice(options: ConnectionOptions) {
+  const cluster = await selectedDefinition(options);
+  if (cluster?.clients === undefined) return undefined;
+
+  const { wantedClients } = await import("../../project/clients.js");
+  const name = options.user?.split(":")[0] ?? options.client;
+  return (prefix: string): string =>
+    entryAdvice(wantedClients(cluster), {
+      name: name ?? "NAME",
+      access: readWrite(prefix),
+      hasKey: name !== undefined,
+    });
 }
 
 /**

@@ -10,15 +10,19 @@ export function warnAboutDisabledAuth(
   { tls, expectation }: ClusterConnection,
   options: EndpointOptions,
 ): void {
+  const hasClients = expectation?.clients?.declared !== undefined;
   // The outputs may be those of a different project.
-  const up =
-    expectation?.hasManagedPki === true && options.outputsFile === undefined ? commandFor("up") : undefined;
+  const isOurs = hasClients || (expectation?.hasManagedPki === true && options.outputsFile === undefined);
+  const up = isOurs ? commandFor("up") : undefined;
+  const prepare = hasClients
+    ? "declare the applications that already use the cluster in clients"
+    : "grant the clients that already use the cluster their permissions";
   const edit = up === undefined || expectation?.auth === true ? "" : "set auth: true in the definition, and ";
   printWarning({
     message:
       "authentication is not enabled: every client can read and write all keys, and create users that keep this access",
     remedy: [
-      `to enable it, grant the clients that already use the cluster their permissions, then ${edit}run:`,
+      `to enable it, ${prepare}, then ${edit}run:`,
       ...(up === undefined ? commandsToEnableAuth(tls) : [up]).map((command) => `  ${command}`),
     ].join("\n  "),
   });

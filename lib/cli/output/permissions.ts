@@ -7,9 +7,11 @@ import { quotedCommand } from "../../common/advice";
 import { joinAnd, oneLine } from "../../common/messages";
 import type { GrantReport, GrantRequest } from "../../operations/auth/grant";
 
+/** @param declaredIn the definition, if it has `clients` */
 export function renderText(
   { steps, users, fullAccess }: GrantReport,
   request: GrantRequest | undefined,
+  declaredIn: string | undefined,
 ): string {
   const lines = request?.kind === "revoke" ? revocationLines(steps, request) : steps.map(stepLine);
   if (lines.length > 0) lines.push("");
@@ -20,6 +22,7 @@ export function renderText(
       ? `not checked among so many users; to list them, run ${quotedCommand("grant")}`
       : joinAnd(fullAccess.map((user) => oneLine(user)));
   if (withFullAccess !== "") lines.push("", `users with full access: ${withFullAccess}`);
+  if (declaredIn !== undefined) lines.push("", `users are declared under clients in ${declaredIn}`);
   return lines.join("\n");
 }
 
@@ -66,7 +69,10 @@ function stepLine(step: AccessStep): string {
 }
 
 /** Formats the result of `grant` as JSON. `schemaVersion` increases when a field is removed or changes its meaning. */
-export function renderJson({ isAuthEnabled, steps, users, fullAccess }: GrantReport): string {
+export function renderJson(
+  { isAuthEnabled, steps, users, fullAccess }: GrantReport,
+  declaredIn: string | undefined,
+): string {
   const report = {
     schemaVersion: 1,
     isAuthEnabled,
@@ -79,6 +85,7 @@ export function renderJson({ isAuthEnabled, steps, users, fullAccess }: GrantRep
       ),
     })),
     fullAccess: fullAccess ?? null,
+    declaredIn: declaredIn ?? null,
   };
   return JSON.stringify(report, null, 2);
 }

@@ -106,8 +106,12 @@ function instanceJson(instance: ServiceInstance): object {
   return { ...instance, leaseId: formatLeaseId(instance.leaseId) };
 }
 
-/** Subscribes to a service instance's registration, and logs its state changes and errors to stderr. */
-export function logRegistration(registration: Registration): void {
+/**
+ * Subscribes to a service instance's registration, and logs its state changes and errors to stderr.
+ *
+ * @param accessAdvice returns how to give the user access to a prefix. @default - with `grant`
+ */
+export function logRegistration(registration: Registration, accessAdvice = grantAdvice): void {
   const loggedProblems = new Set<string>();
   let hasBeenRegistered = false;
 
@@ -132,12 +136,13 @@ export function logRegistration(registration: Registration): void {
     const reason = isDenied ? `${message} for ${key}` : message;
     log(`not registered: ${reason}; retrying`);
 
-    const prefix = quoteForShell(key.slice(0, key.lastIndexOf("/") + 1));
-    const needsGrant = `the user must be allowed to read and write below ${prefix}: see \`cdktf-etcd grant --help\`. A certificate without a common name needs --user`;
-    const advice = isDenied ? needsGrant : remedy;
+    const advice = isDenied ? accessAdvice(key.slice(0, key.lastIndexOf("/") + 1)) : remedy;
     if (advice !== undefined && !hasBeenRegistered) log(advice, "  ");
   });
 }
+
+const grantAdvice = (prefix: string): string =>
+  `the user must be allowed to read and write below ${quoteForShell(prefix)}: see \`cdktf-etcd grant --help\`. A certificate without a common name needs --user`;
 
 export function logWithdrawal({ isConfirmed }: { readonly isConfirmed: boolean }): void {
   log(

@@ -1,5 +1,6 @@
 /** The configuration of Kubernetes or Patroni, and what it still needs before it can use the cluster. */
 import { existsSync } from "node:fs";
+import { entryAdvice, newNameAdvice, readWrite } from "../../access/client-advice";
 import { prefixOf } from "../../access/permissions";
 import { formatPrefix } from "../../common/prefix";
 import { readNames, readUserState, ROOT } from "../../access/users";
@@ -17,14 +18,19 @@ import { deployedOutputs } from "../../connection/deployed";
 import type { EndpointOptions } from "../../connection/endpoint-options";
 import { clientLeaf } from "../../pki/inventory";
 import type { LeafPlan } from "../../pki/plan";
+import { wantedClients } from "../../project/clients";
 import { definitionOf } from "../../project/definition-file";
-import { passwordCommands, passwordFileOf } from "./grant-commands";
+import { passwordCommands } from "./grant-commands";
 import { PasswordFinder } from "./passwords";
 
 export interface ApplicationConfiguration extends ClientConfiguration {
   /** The key prefixes that the application's user can read and write. @default - unknown */
   readonly prefixes?: readonly string[] | undefined;
 }
+
+/** Placeholder for the prefix of Patroni's keys. */
+const PATRONI_PREFIX = "/service/SCOPE/";
+const SCOPE_NOTE = "(SCOPE is the scope in patroni.yml)";
 
 type Application = "kube-apiserver" | "k3s" | "patroni";
 
@@ -59,14 +65,19 @@ export async function applicationConfiguration(
   // Access is only checked if cdktf-etcd manages the application's certificate. Patroni needs a password and access to
   // a key prefix; kube-apiserver and k3s need the role root.
   const { client = OPERATOR, user = client } = given;
-  const leaf = applicationLeaf(application, client, user, deployed);
-  const asOperator = { cluster: given.cluster, stack: given.stack, deployed };
-  const found = await readUser(user, isPatroni, asOperator, signal);
+  const leaf = applicationLeaf(application, client, user, deployed, cluster);
+  if (cluster?.clients !== undefined) {
+    requireEntry(cluster, leaf, user, isPatroni);
+    return declaredConfiguration(application, user, options, signal);
+  }
+
+  const found = await readUser(user, isPatroni, options, signal);
 
   const hasAuth = cluster?.auth === true || found?.isAuthEnabled === true;
   const needsPassword = isPatroni && (hasAuth || !leaf.hasCommonName);
   const certificate = missingCertificate(client, leaf, needsPassword);
-  const access = missingAccess(found, leaf, { hasAuth, needsPassword });
+  const passwordFile = pkiLayout(deployed).passwordFile(client);
+  const access = missingAccess(found, leaf, { hasAuth, needsPassword, passwordFile });
   if (certificate !== undefined) {
     const { message, remedy } = describeNeeds(client, [certificate, ...access], "  ");
     throw new ExternalError(message, { remedy });
@@ -74,6 +85,22 @@ export async function applicationConfiguration(
 
   const configuration = await configurationFor(application, needsPassword ? { ...options, user } : options);
   if (access.length > 0) printWarning(describeNeeds(client, access, "    "));
+  return { ...configuration, prefixes: found?.prefixes };
+}
+
+/** Returns the configuration of a client that `clients` declares, and warns if its entry is not applied yet. */
+async function declaredConfiguration(
+  application: Application,
+  user: string,
+  options: EndpointOptions,
+  signal: AbortSignal,
+): Promise<ApplicationConfiguration> {
+  const isPatroni = application === "patroni";
+  const configuration = await configurationFor(application, isPatroni ? { ...options, user } : options);
+  const found = await readUser(user, false, options, signal);
+  if (found !== undefined && !(isPatroni ? found.exists : found.isRoot)) {
+    printWarning({ message: `the entry of ${user} is not applied`, remedy: `run ${quotedCommand("up")}` });
+  }
   return { ...configuration, prefixes: found?.prefixes };
 }
 
@@ -92,7 +119,13 @@ function warnIfGatewayIsOff(cluster: Cluster | undefined, { tls }: ClusterOutput
  * @param user the application's etcd user
  * @throws {UsageError} if cdktf-etcd cannot provide a usable certificate, e.g. for a reserved name such as `root`
  */
-function applicationLeaf(application: Application, client: string, user: string, deployed: ClusterOutputs) {
+function applicationLeaf(
+  application: Application,
+  client: string,
+  user: string,
+  deployed: ClusterOutputs,
+  cluster: Cluster | undefined,
+) {
   const layout = pkiLayout(deployed);
   const isManaged = deployed.tls?.caFile === layout.clientCa.certFile;
   const reserved = [OPERATOR, ROOT, ...deployed.members.map(({ name }) => name)];
@@ -103,15 +136,40 @@ function applicationLeaf(application: Application, client: string, user: string,
   }
 
   checkClientNames([client]);
-  const leaf = clientLeaf({ layout, projectDir: "." }, client);
+  const leaf = clientLeaf({ layout, projectDir: ".", clients: cluster?.clients }, client);
   // Kubernetes logs in with the certificate's common name.
   if (application !== "patroni" && !leaf.hasCommonName) {
     throw new UsageError(`${leaf.certFile} has no common name, so ${application} cannot log in with it`, {
-      remedy:
-        "use a different --client; or if no application uses this certificate, delete it, and run this command again",
+      remedy: "use --client with a new name",
     });
   }
   return leaf;
+}
+
+/** @throws {UsageError} unless `clients` gives the application the login and the access that it needs */
+function requireEntry(cluster: Cluster, leaf: LeafPlan, user: string, isPatroni: boolean): void {
+  const { owner: name, certFile, hasCommonName } = leaf;
+  if (user !== name) {
+    throw new UsageError(`${name} logs in with its own name, because the definition has clients`, {
+      remedy: "omit --user",
+    });
+  }
+
+  const declared = wantedClients(cluster);
+  const entry = declared.find((client) => client.name === name);
+  const hasKey = existsSync(certFile);
+  if (!isPatroni) {
+    if (entry?.isRoot === true) return;
+    const remedy = entryAdvice(declared, { name, access: ROOT, hasKey });
+    throw new UsageError(`${name} needs the role root`, { remedy });
+  }
+
+  const isUnfit = hasKey && hasCommonName;
+  if (entry?.passwordFile !== undefined && !isUnfit) return;
+  const added = { name, access: readWrite(PATRONI_PREFIX), needsPassword: true, hasKey };
+  throw new UsageError(`${name} needs a password, and a certificate without a common name`, {
+    remedy: `${isUnfit ? newNameAdvice(added) : entryAdvice(declared, added)} ${SCOPE_NOTE}`,
+  });
 }
 
 function describeNeeds(client: string, needs: readonly Need[], indent: string): Diagnostic {
@@ -132,17 +190,17 @@ interface FoundUser {
 }
 
 /**
- * Reads an application's etcd user and its access from the cluster.
+ * Reads an application's etcd user and its access from the cluster, as the operator.
  *
  * @returns undefined, after a warning, if the cluster is unreachable or rejects the request
  */
 function readUser(
   name: string,
   isPatroni: boolean,
-  options: EndpointOptions,
+  { cluster, stack, deployed }: EndpointOptions,
   signal: AbortSignal,
 ): Promise<FoundUser | undefined> {
-  return withMembers(options, signal, async (client) => {
+  return withMembers({ cluster, stack, deployed }, signal, async (client) => {
     const { member, value: names } = await client.hedged(readNames, { signal });
     const { exists, roles } = await readUserState(member, names, name);
     const passwords = new PasswordFinder({ signal, onLine: printNotice });
@@ -177,7 +235,11 @@ function missingCertificate(client: string, leaf: LeafPlan, needsPassword: boole
 function missingAccess(
   found: FoundUser | undefined,
   leaf: LeafPlan,
-  { hasAuth, needsPassword }: { hasAuth: boolean; needsPassword: boolean },
+  {
+    hasAuth,
+    needsPassword,
+    passwordFile,
+  }: { hasAuth: boolean; needsPassword: boolean; passwordFile: string },
 ): Need[] {
   if (found === undefined || (!hasAuth && !needsPassword)) return [];
 
@@ -187,10 +249,10 @@ function missingAccess(
     return isRoot ? [] : [{ what: "a user with the role root", commands: [`${grant} --root`] }];
   }
 
-  const access = `--prefix ${formatPrefix(prefixes[0] || "/service/SCOPE/")} --read --write`;
+  const access = `--prefix ${formatPrefix(prefixes[0] || PATRONI_PREFIX)} --read --write`;
   const hasKeys = isRoot || prefixes.length > 0;
-  const keys = hasKeys ? [] : ["access to its keys (SCOPE is the scope in patroni.yml)"];
-  const login = isAuthEnabled ? "" : ` --password-file ${passwordFileOf(leaf.keyFile)}`;
+  const keys = hasKeys ? [] : [`access to its keys ${SCOPE_NOTE}`];
+  const login = isAuthEnabled ? "" : ` --password-file ${passwordFile}`;
   if (exists && !lacksPassword) {
     return keys.map((what) => ({ what, commands: [`${grant} ${access}${login}`] }));
   }

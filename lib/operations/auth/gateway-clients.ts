@@ -1,4 +1,5 @@
 /** Certificates without a common name, which clients of etcd's HTTP gateway need with authentication. */
+import { entryAdvice, newNameAdvice } from "../../access/client-advice";
 import { ROOT } from "../../access/users";
 import type { Cluster } from "../../cluster/cluster";
 import { checkClientNames, OPERATOR } from "../../cluster/pki-layout";
@@ -8,8 +9,9 @@ import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import { withEndpoints } from "../../connection/connect";
+import { clientLeaf, fileExists } from "../../pki/inventory";
 import { issueLeaves, type PkiWriteOptions } from "../../pki/issue";
-import { clientPlan, planPki } from "../../pki/plan";
+import { clientPlan, planPki, type Pki } from "../../pki/plan";
 import type { DefinitionOptions } from "../../project/definition-file";
 import type { Io } from "../../project/io";
 import { requireOutput } from "../../project/not-deployed";
@@ -22,7 +24,7 @@ import { openOptions } from "../options";
  * Issues certificates for clients of etcd's HTTP gateway. They have no common name, because the gateway rejects
  * certificates with one when authentication is enabled.
  *
- * @throws {UsageError} if a name is invalid or reserved
+ * @throws {UsageError} if a name is invalid or reserved, or such a certificate does not fit `clients`
  * @throws {ExternalError} if it cannot confirm that each member has a separate certificate for its gateway
  */
 export async function issueWithoutCommonName(
@@ -36,6 +38,7 @@ export async function issueWithoutCommonName(
   if (names.includes(OPERATOR) || names.includes(ROOT)) {
     throw new UsageError(`${OPERATOR} and ${ROOT} log in with the common name of their certificates`);
   }
+  for (const name of names) requirePasswordEntry(name, pki);
 
   const { state } = await targetOf(cluster);
   await requireOutput(cluster, state, "--no-common-name has to check the running members");
@@ -50,6 +53,25 @@ export async function issueWithoutCommonName(
 
   const leaves = [...new Set(names)].map((name) => clientPlan(pki.layout, name, false));
   await issueLeaves(pki, leaves, io);
+}
+
+/** Throws if the definition has `clients`, and this client does not log in with a password. */
+function requirePasswordEntry(name: string, pki: Pki): void {
+  const { clients } = pki;
+  if (clients === undefined) return;
+
+  const isDeclared = Object.hasOwn(clients, name);
+  const { certFile, hasCommonName } = clientLeaf(pki, name);
+  const hasKey = fileExists(certFile, pki);
+  if (clients[name]?.password === true && !hasCommonName) return;
+
+  const added = { name, needsPassword: true, hasKey };
+  if (isDeclared || (hasKey && hasCommonName)) {
+    throw new UsageError(`${name} logs in with the common name of its certificate`, {
+      remedy: newNameAdvice(added),
+    });
+  }
+  throw new UsageError(`${name} is not declared in clients`, { remedy: entryAdvice([], added) });
 }
 
 async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, io: Io): Promise<string[]> {

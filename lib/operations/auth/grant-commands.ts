@@ -29,7 +29,7 @@ function keysOption(prefix: string | undefined): string {
 }
 
 /** Returns the path of a client's password file. It is beside the client's key, where Git ignores it. */
-export const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.key$/, ".password");
+const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.key$/, ".password");
 
 /**
  * Returns shell commands that create an etcd user with a password, and grant it access.

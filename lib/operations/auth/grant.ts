@@ -197,6 +197,7 @@ async function checkPassword(
 /**
  * Returns the permissions of one user, or of all users.
  *
+ * @param createAdvice returns how to create a missing user. @default - with `grant`
  * @throws {ExternalError} if the user does not exist
  * @throws EndpointProblem
  */
@@ -204,13 +205,13 @@ export async function listPermissions(
   client: ClusterClient,
   name: string | undefined,
   signal: AbortSignal,
+  createAdvice = (user: string): string =>
+    `to create it, run: ${commandFor("grant")} ${quoteForShell(user)} --prefix PREFIX --read --write`,
 ): Promise<GrantReport> {
   // Only the names are hedged. Many users take so long to read that every member would get all the requests.
   const { member, value: names } = await client.hedged(readNames, { signal });
   if (name !== undefined && !names.users.includes(name)) {
-    throw new ExternalError(`user ${name} not found`, {
-      remedy: `to create it, run: ${commandFor("grant")} ${quoteForShell(name)} --prefix PREFIX --read --write`,
-    });
+    throw new ExternalError(`user ${name} not found`, { remedy: createAdvice(name) });
   }
   return readReport(member, names, name);
 }

@@ -1,3 +1,4 @@
+import { entryAdvice, readWrite } from "../../access/client-advice";
 import { isAuthEnabled } from "../../access/users";
 import {
   commonNameOf,
@@ -218,10 +219,19 @@ function accessFailure(
   );
 }
 
-/** Returns advice to run the `grant` command, so that the etcd user can read and write the test keys of `verify`. */
+/** Returns how to let the etcd user read and write the test keys of `verify`. */
 function grantRemedy(context: CheckContext): string {
   const { expectation } = context;
-  const args = `${quoteForShell(userLabel(context))} --prefix ${verificationPrefix} --read --write`;
+  const name = userLabel(context);
+  const { declared, ours = [] } = expectation?.clients ?? {};
+  if (declared !== undefined) {
+    if (ours.includes(name)) return `${quotedCommand("up")} gives it the role root, or shows how to do that.`;
+    const needsPassword = commonNameOf(context.tls) === undefined;
+    const added = { name, access: readWrite(verificationPrefix), needsPassword, hasKey: true };
+    return `Connect as the operator; or ${entryAdvice(declared(), added)}.`;
+  }
+
+  const args = `${quoteForShell(name)} --prefix ${verificationPrefix} --read --write`;
   // `grant` needs an administrator. If `up` has created root, it has no password, so the operator certificate is used.
   return expectation?.auth === true
     ? `Run ${quotedCommand(`grant ${args}`, AS_OPERATOR)}.`

@@ -111,7 +111,7 @@ users with full access: operator and root
       const denied = await cliAs(cluster, "my-app", ...command);
       expect(denied).toMatchObject({ code: EXIT.external, stdout: "" });
       expect(denied.stderr).toMatch(
-        /^error: permission denied for user my-app\n {2}the command `grant` creates users and permissions; to list the permissions of this user, run: cdktf-etcd etcdctl --endpoints .* user get my-app --detail\n$/,
+        /^error: permission denied for user my-app\n {2}access comes from clients in the definition, or else from the command `grant`; to list the permissions of this user, run: cdktf-etcd etcdctl --endpoints .* user get my-app --detail\n$/,
       );
     }
   });
@@ -125,6 +125,7 @@ users with full access: operator and root
     const own = { role: "dashboard", prefix: "/micro/", key: base64("/micro/"), rangeEnd: base64("/micro0") };
     expect(JSON.parse(stdout)).toEqual({
       schemaVersion: 1,
+      declaredIn: null,
       isAuthEnabled: true,
       changes: ['granted   write on "/\\xc3\\xa9 \\x0a"* to role dashboard'],
       users: [

@@ -8,21 +8,31 @@ export type ClientFormat = keyof typeof clientFormats;
 
 /** Formats etcdctl's environment variables as shell commands, for `eval "$(cdktf-etcd connect)"`. */
 function shell(configuration: ClientConfiguration): string {
-  return Object.entries(etcdctlEnvironment(configuration))
-    .map(([name, value]) => (value === undefined ? `unset ${name}` : `export ${name}=${singleQuoted(value)}`))
-    .join("\n");
+  const lines = Object.entries(etcdctlEnvironment(configuration)).map(([name, value]) =>
+    value === undefined ? `unset ${name}` : `export ${name}=${singleQuoted(value)}`,
+  );
+  // The shell reads the password, so that the output contains no secret.
+  const { passwordFile } = configuration;
+  if (passwordFile !== undefined) {
+    lines.push(`export ETCDCTL_PASSWORD="$(head -n 1 ${singleQuoted(passwordFile)} | tr -d '\\r')"`);
+  }
+  return lines.join("\n");
 }
 
 /** Formats the configuration as JSON. `schemaVersion` increases when a field is removed or changes its meaning. */
-function json({ clusterName, endpoints, tls, user }: ClientConfiguration): string {
+function json({ clusterName, endpoints, tls, user, passwordFile }: ClientConfiguration): string {
   const files = tls && {
     caFile: tls.caFile,
     certFile: tls.certFile ?? null,
     keyFile: tls.keyFile ?? null,
   };
-  return JSON.stringify(
-    { schemaVersion: 1, clusterName: clusterName ?? null, endpoints, tls: files ?? null, user: user ?? null },
-    null,
-    2,
-  );
+  const configuration = {
+    schemaVersion: 1,
+    clusterName: clusterName ?? null,
+    endpoints,
+    tls: files ?? null,
+    user: user ?? null,
+    passwordFile: passwordFile ?? null,
+  };
+  return JSON.stringify(configuration, null, 2);
 }

@@ -1,0 +1,180 @@
+/** `grant`, `connect`, `etcdctl`, `services` and `pki issue` for a definition with `clients`. */
+import { existsSync, readFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { parse, stringify } from "yaml";
+import { EXIT } from "../../../lib/cli/exit-codes";
+import { outputsFile } from "../../../lib/project/local-record";
+import { CliProject } from "../../support/cli";
+import { cli, inEmptyFolder } from "../../support/in-process";
+import { stopAfterFailure } from "../../support/stop-after-failure";
+import { HANG_MS } from "../../support/timeouts";
+
+const FILES = "pki/e2e.local/clients";
+const clients: Record<string, object> = {
+  shop: { readWrite: ["/shop/"], read: ["/prices/"] },
+  web: { readWrite: ["/web/"], password: true },
+};
+let project: CliProject;
+let definition: string;
+
+stopAfterFailure();
+beforeAll(async () => {
+  project = await CliProject.createKept({ members: 1 });
+  definition = readFileSync(join(project.folder, "cluster.yaml"), "utf8");
+  await declare();
+  await project.succeeds("up");
+});
+afterAll(() => project.dispose());
+beforeEach(() => {
+  inEmptyFolder();
+  process.chdir(project.folder);
+  vi.stubEnv("ETCDCTL_COMMAND_TIMEOUT", "30s");
+});
+
+const declare = () => project.write("cluster.yaml", definition + stringify({ clients }));
+const passwordOf = (name: string): string => readFileSync(`${FILES}/${name}.password`, "utf8").trim();
+
+async function run(line: string, code: number = EXIT.ok): Promise<string> {
+  const result = await cli(...line.split(" "));
+  expect(result.code, result.stdout + result.stderr).toBe(code);
+  return result.stdout + result.stderr;
+}
+const refused = (line: string): Promise<string> => run(line, EXIT.usage);
+
+/** Writes the entries in the messages, and runs `up`. */
+async function follow(...messages: string[]): Promise<void> {
+  for (const message of messages) {
+    const [, entry = ""] =
+      /write\s+`(.*?)`,\s+and\s+run\s+`cdktf-etcd up`/.exec(message) ?? expect.fail(message);
+    Object.assign(clients, parse(entry));
+  }
+  await declare();
+  await project.succeeds("up", "--yes");
+}
+
+test("grant: lists the users, and names the definition", async () => {
+  expect(await run("grant")).toMatch(/shop .*\/shop\/\*[^]*declared under clients in cluster\.yaml\n$/);
+  expect(JSON.parse(await run("grant web --output json"))).toMatchObject({ declaredIn: "cluster.yaml" });
+  expect(await run("grant new", EXIT.external)).toContain('write `new: { readWrite: ["/PREFIX/"] }`');
+});
+
+test("grant: changes nothing, even with endpoints, or with an invalid or missing definition", async () => {
+  const before = await run("grant");
+  const grant = "grant new --prefix /a/ --read";
+  expect(await refused(grant)).toContain('`new: { read: ["/a/"] }`');
+
+  const tls = `--cacert pki/e2e.local/client-ca.crt --cert ${FILES}/operator.crt --key ${FILES}/operator.key`;
+  expect(await refused(`${grant} --endpoints ${project.endpoints(1).join()} ${tls}`)).toContain(
+    "has declared users",
+  );
+
+  const value: unknown = JSON.parse(readFileSync(outputsFile(project.stateDir), "utf8"));
+  await project.write("outputs.json", JSON.stringify({ etcd: { value } }));
+  await project.write("cluster.yaml", `${definition}clients:\n  shop: {}\n`);
+  for (const line of [grant, `${grant} --outputs-file outputs.json`]) {
+    expect(await refused(line)).toContain("has no access");
+  }
+  renameSync("cluster.yaml", "invalid.yaml");
+  expect(await refused(`${grant} --outputs-file outputs.json`)).toContain("has declared users");
+
+  await declare();
+  expect(await run("grant")).toBe(before);
+});
+
+test("grant: changes users if the definition no longer has clients", async () => {
+  await project.write("cluster.yaml", definition);
+  expect(await run("grant old --prefix /old/ --read")).not.toContain("declared");
+  await project.etcdctl(["user", "delete", "old"]);
+  await declare();
+});
+
+test("connect: names the password file, and prints the password only for Patroni", async () => {
+  const json = await run("connect --client web --output json");
+  expect(JSON.parse(json)).toMatchObject({
+    user: "web",
+    passwordFile: join(project.folder, FILES, "web.password"),
+  });
+  const shell = await run("connect --client web");
+  expect(json + shell).not.toContain(passwordOf("web"));
+  expect((await project.shell(`${shell}\netcdctl put /web/a 1`)).output).toBe("OK\n");
+
+  expect(parse(await run("connect --client web --output patroni"))).toMatchObject({
+    etcd3: { username: "web", password: passwordOf("web") },
+  });
+  for (const options of ["shop", "web --user other"]) {
+    expect(JSON.parse(await run(`connect --output json --client ${options}`))).toMatchObject({
+      passwordFile: null,
+    });
+  }
+});
+
+test("etcdctl and services: log in with the client's password, unless --user is given", async () => {
+  vi.stubEnv("ETCDCTL_PASSWORD", "of a different user");
+  expect(await project.succeeds("etcdctl", "--client", "web", "put", "/web/a", "2")).toBe("OK\n");
+  await run("services list --client web --prefix /web/services/");
+  await run("services list --client web --user web --prefix /web/services/", EXIT.external);
+});
+
+test("connect and services: report a missing password file", async () => {
+  renameSync(`${FILES}/web.password`, "password");
+  expect(await run("connect --client web")).toContain("copy web.password beside the certificate");
+  expect(await run("services list --client web", EXIT.external)).toContain("copy web.password");
+  renameSync("password", `${FILES}/web.password`);
+});
+
+test("pki issue --no-common-name: refuses a client that is not declared with a password", async () => {
+  const before = readFileSync(`${FILES}/shop.crt`);
+  expect(await refused("pki issue --client shop --no-common-name")).toMatch(/new name.*password: true/);
+  expect(await refused("pki issue --client api --no-common-name")).toMatch(/`api: .*password: true/);
+  expect(readFileSync(`${FILES}/shop.crt`)).toEqual(before);
+  expect(existsSync(`${FILES}/api.crt`)).toBe(false);
+  await run("pki issue --client web --no-common-name");
+});
+
+test("connect: shows the entries for new applications, which then work", async () => {
+  const lines = [
+    "connect --client k3s --output k3s",
+    "connect --client patroni --output patroni",
+    "connect --client app",
+  ];
+  expect(await refused("connect --client shop --output patroni")).toContain("use a new name");
+  expect(await refused("connect --client web --output k3s")).toContain("use --client with a new name");
+  expect(await refused("connect --client web --user shop --output patroni")).toContain("omit --user");
+
+  const advice = [await refused(lines[0]!), await refused(lines[1]!), await run(lines[2]!, EXIT.external)];
+  expect(advice.join()).not.toMatch(/grant|pki issue|openssl/);
+  clients["k3s"] = { root: true };
+  await declare();
+  expect(await run(lines[0]!, EXIT.external)).toContain("to create it, run `cdktf-etcd up`");
+  await run("pki init");
+  expect(await run(lines[0]!)).toMatch(/is not applied\n +run `cdktf-etcd up`/);
+
+  await follow(...advice);
+  for (const line of lines) expect(await run(line)).not.toContain("warning");
+});
+
+test("etcdctl, services and verify: show the entry that allows a denied request", async () => {
+  const put = ["etcdctl", "--client", "web", "put", "/PREFIX/a", "1"];
+  const verify = `verify --checks authentication --cert ${FILES}/app.crt --key ${FILES}/app.key`;
+  const register = project.start("services register api --endpoint api:80 --client shop".split(" "));
+  await expect.poll(() => register.output(), { timeout: HANG_MS }).toContain("in clients");
+
+  await follow((await project.run(put)).stderr, register.output(), await run(verify, EXIT.unhealthy));
+  await project.succeeds(...put);
+  await run(verify);
+  await expect.poll(() => register.output(), { timeout: HANG_MS }).toContain("registered as /micro/api/");
+  register.child.kill();
+  await register.result;
+});
+
+test("services: warns that declaring a removed client makes its key valid again", async () => {
+  delete clients["app"];
+  await follow();
+  expect(await run("services list --client app", EXIT.external)).toContain("has leaked, use a new name");
+});
+
+test("grant: advises clients and up if authentication is off", async () => {
+  await project.etcdctl(["auth", "disable"]);
+  expect(await run("grant")).toMatch(/declare the applications .* in clients, then run:\n +cdktf-etcd up\n/);
+});
