@@ -5,7 +5,9 @@
 name: demo
 target: local
 members: 3
-auth: true # each application reaches only the keys that `cdktf-etcd grant` gives it
+auth: true # each application reaches only the keys that `clients` gives it
+# clients:
+#   my-app: { readWrite: [/my-app/] }
 
 etcd:
   metricsPort: 2381 # serves /metrics and /health over plain HTTP, without authentication

@@ -1,20 +1,39 @@
-import { readFileSync, symlinkSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { parse, stringify } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { CliProject, STACK } from "../support/cli";
 import { slowLink } from "../support/network/slow-link";
+import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS, WAIT } from "../support/timeouts";
 
 const page = readFileSync("docs/applications.md", "utf8");
-/** The shell commands of the page, block by block. */
-const blocks = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, lines = ""]) =>
-  lines.replaceAll(/^cdktf-etcd /gm, "$CLI "),
-);
 
-/** The other commands need authentication, but the page enables it by hand only at its end. */
-const enablesAuth = (block: string): boolean => block.includes("auth enable");
-const steps = [...blocks.filter(enablesAuth), ...blocks.filter((block) => !enablesAuth(block))];
+/** The blocks of a language below a heading of the page. */
+function blocksOf(heading: string, language: "sh" | "yaml"): string[] {
+  const section = page.split(/^#+ /m).find((one) => one.startsWith(`${heading}\n`)) ?? expect.fail(heading);
+  return [...section.matchAll(/^```(\w+)\n(.*?)^```$/gms)].flatMap(([, type, lines = ""]) =>
+    type === language ? lines.replaceAll(/^cdktf-etcd /gm, "$CLI ") : [],
+  );
+}
+
+const clientsOf = (heading: string): object =>
+  (parse(blocksOf(heading, "yaml").join("")) as { clients: object }).clients;
+
+/** Runs shell blocks that must succeed, and returns their output. */
+async function follow(project: CliProject, ...blocks: string[]): Promise<string> {
+  expect(blocks).not.toEqual([]);
+  const { code, output } = await project.shell(["set -e", ...blocks].join("\n"));
+  expect(code, `${blocks.join("")}\n${output}`).toBe(EXIT.ok);
+  expect(output).not.toMatch(STACK);
+  return output;
+}
+
+async function declare(project: CliProject, clients: object): Promise<void> {
+  await project.define({ members: 1 });
+  appendFileSync(join(project.folder, "cluster.yaml"), stringify({ clients }));
+}
 
 /** Checks that the page's TypeScript client gets an event after its connection has gone silent. */
 async function expectWatchToResume(project: CliProject): Promise<void> {
@@ -36,16 +55,20 @@ async function expectWatchToResume(project: CliProject): Promise<void> {
   await expect.poll(() => client.output(), WAIT).toContain("resumed\n");
 }
 
-test(
-  "docs/applications.md: an application can access only its own keys, and keeps its watch if a connection goes silent",
-  async () => {
-    const project = await CliProject.create({ name: "demo", members: 1, auth: "keep" });
-    // Slow disks delay commits.
-    vi.stubEnv("ETCDCTL_COMMAND_TIMEOUT", "30s");
-    const up = await project.run(["up"]);
-    expect(up.code, up.output).toBe(EXIT.ok);
+describe("docs/applications.md", { timeout: HANG_MS }, () => {
+  let project: CliProject;
+  const read = ["etcdctl", "--client", "my-app", "get", "/my-app/hello", "--print-value-only"];
 
-    // Before authentication is enabled, an application can give itself full access.
+  stopAfterFailure();
+  beforeAll(async () => {
+    project = await CliProject.createKept({ name: "demo", members: 1, auth: "keep" });
+    await project.succeeds("up");
+  }, HANG_MS);
+  // Slow disks delay commits.
+  beforeEach(() => void vi.stubEnv("ETCDCTL_COMMAND_TIMEOUT", "30s"));
+  afterAll(() => project?.dispose(), HANG_MS);
+
+  test("enable it by hand: keeps a user that an application has created before", async () => {
     const early = await project.run(["pki", "issue", "--client", "early"]);
     expect(early.stderr).toMatch(
       /^warning: authentication is not enabled: .*\n.*set auth: true.*\n {4}cdktf-etcd up$/m,
@@ -54,62 +77,58 @@ test(
     await project.run([...asEarly, "add", "early", "--no-password"]);
     await project.run([...asEarly, "grant-role", "early", "root"]);
 
-    expect(blocks.length).toBeGreaterThan(3);
-    const outputs: string[] = [];
-    const removal = steps.find((block) => block.includes("user delete my-app"));
-    for (const block of steps.filter((one) => one !== removal)) {
-      const { code, output } = await project.shell(`set -e\n${block}`);
-      expect(code, `${block}\n${output}`).toBe(EXIT.ok);
-      expect(output).not.toMatch(STACK);
-      outputs.push(output);
-    }
-    const output = outputs.join("");
-    expect(output).not.toContain("warning:");
-    // APISIX starts with this request: https://github.com/apache/apisix/issues/4143
-    const password = readFileSync(
-      join(project.folder, "pki/demo.local/clients/apisix.password"),
-      "utf8",
-    ).trim();
-    const apisix = await project.run(
-      `etcdctl --client apisix --user apisix:${password} get --prefix /apisix`.split(" "),
-    );
-    expect(apisix.code, apisix.output).toBe(EXIT.ok);
-    expect(output).toContain("my-app  my-app  read and write  /my-app/*");
-    expect(output).toContain("users with full access: early, operator and root\n");
-    expect(output).toContain("/my-app/hello\nworld\n");
-    expect(output).toContain("my-app  my-app  read    /my-app/*");
+    await follow(project, ...blocksOf("Enable it by hand", "sh"));
+    expect(await project.succeeds("verify")).toContain("besides root and operator: early\n");
+  });
 
-    // The page has revoked the permission to write.
-    const denied = await project.run(["etcdctl", "--client", "my-app", "put", "/my-app/hello", "me"]);
-    expect(denied.output).toContain("permission denied");
-    const read = ["etcdctl", "--client", "my-app", "get", "/my-app/hello", "--print-value-only"];
-    const another = { ETCDCTL_USER: "other:user", ETCDCTL_PASSWORD: "else" };
-    expect(await project.run(read, { env: another })).toMatchObject({ code: EXIT.ok, stdout: "world\n" });
-    const verify = await project.run(["verify"]);
-    expect(verify.code, verify.output).toBe(EXIT.ok);
-    expect(verify.output).toContain("besides root and operator: early\n");
-
-    // The same happens if authentication is enabled before the operator has a user.
+  test("enable it by hand: commands print the remedy if the operator has no user", async () => {
     await project.run(["etcdctl", "user", "delete", "operator"]);
+    let remedy: string[] = [];
     for (const command of [["grant"], ["etcdctl", "get", "/app/colour"]]) {
       const { stderr } = await project.run(command);
       expect(stderr).toContain("permission denied for user operator, which needs the role root\n");
-      const remedy = stderr.match(/^ +cdktf-etcd .*/gm) ?? [];
+      remedy = stderr.match(/^ +cdktf-etcd .*/gm) ?? [];
       expect(remedy).toHaveLength(3);
-      if (command[0] === "grant") continue;
-      const granted = await project.shell(
-        `set -e\n${remedy.join("\n").replaceAll(/^ *cdktf-etcd /gm, "$CLI ")}`,
-      );
-      expect(granted.code, granted.output).toBe(EXIT.ok);
     }
-    expect(await project.run(["grant"])).toMatchObject({ code: EXIT.ok });
+    await follow(project, ...remedy.map((line) => line.replace("cdktf-etcd ", "$CLI ")));
+  });
 
+  test("without clients: grant adds an application, and the next block removes it", async () => {
+    const [add = "", remove = ""] = blocksOf("Without `clients`", "sh");
+    const added = await follow(project, add);
+    expect(added).toContain("legacy  legacy  read and write  /legacy/*");
+    expect(added).toContain("users with full access: early, operator and root\n");
+
+    await follow(project, remove);
+    expect((await project.etcdctl(["user", "list"])).stdout).not.toContain("legacy");
+  });
+
+  test("clients: an application can access only its own keys", async () => {
+    await declare(project, { ...clientsOf("Give an application access"), ...clientsOf("The HTTP gateway") });
+    const output = await follow(project, ...blocksOf("Give an application access", "sh"));
+    expect(output).toContain("/my-app/hello\nworld\n");
+    expect(output).toContain("not in the definition: early\n");
+
+    const denied = await project.run(["etcdctl", "--client", "my-app", "put", "/config/colour", "red"]);
+    expect(denied.output).toContain("permission denied");
+    const another = { ETCDCTL_USER: "other:user", ETCDCTL_PASSWORD: "else" };
+    expect(await project.run(read, { env: another })).toMatchObject({ code: EXIT.ok, stdout: "world\n" });
+  });
+
+  test("clients: APISIX logs in with the password beside its certificate", async () => {
+    expect(existsSync(join(project.folder, "pki/demo.local/clients/apisix.password"))).toBe(true);
+    // APISIX starts with this request: https://github.com/apache/apisix/issues/4143
+    await project.succeeds("etcdctl", "--client", "apisix", "get", "--prefix", "/apisix");
+  });
+
+  test("TypeScript client: keeps its watch if a connection goes silent, until its entry is deleted", async () => {
+    await follow(project, ...blocksOf("Client libraries", "sh"));
     await expectWatchToResume(project);
 
-    const removed = await project.shell(`set -e\n${removal}`);
-    expect(removed.code, removed.output).toBe(EXIT.ok);
-    expect(removed.output).toContain("to end open watches");
+    await declare(project, {});
+    const output = await project.succeeds("up", "--yes");
+    expect(output).toContain("client my-app: delete its user\n");
+    expect(output).toContain("to end open watches");
     expect((await project.run(read)).output).toContain("permission denied");
-  },
-  HANG_MS,
-);
+  });
+});

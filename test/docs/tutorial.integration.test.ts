@@ -130,8 +130,7 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
     const lines = README.match(/(?<=\| `)cdktf-etcd [^`]+/g) ?? [];
     expect(lines).toContain("cdktf-etcd monitoring");
     await follow("cd -; cdktf-etcd up; cdktf-etcd etcdctl put /config/colour blue");
-    await follow("cdktf-etcd pki issue --client NAME");
-    for (const line of lines) await follow(unattended(line));
+    for (const line of lines) await follow(unattended(line).replace("NAME", "app"));
   });
 
   test("docs/recovery.md: the steps for a lost quorum keep the last member's data, with auth: true", async () => {

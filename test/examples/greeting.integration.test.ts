@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { parse, stringify } from "yaml";
 import { CliProject } from "../support/cli";
 import { expectSuccess } from "../support/succeeds";
 import { SOON } from "../support/timeouts";
@@ -17,9 +18,15 @@ function commandOf(example: string): string {
   return [...commands][0] ?? "";
 }
 
-/** Runs the lines of a page that give an application access, and returns its ETCD_CONNECTION, if they set it. */
-function giveAccess(page: string): Promise<string> {
-  const lines = readFileSync(page, "utf8").match(/^.*cdktf-etcd (pki|grant|connect) .*$/gm) ?? [];
+/** Returns the entries of `clients` in the first YAML block of a page. */
+function clientsOf(page: string): object {
+  const [block = ""] = /(?<=```yaml\n)[^`]*/.exec(readFileSync(page, "utf8")) ?? [];
+  return (parse(block) as { clients: object }).clients;
+}
+
+/** Runs the lines of a page that connect an application, and returns its ETCD_CONNECTION, if they set it. */
+function connect(page: string): Promise<string> {
+  const lines = readFileSync(page, "utf8").match(/^.*cdktf-etcd connect .*$/gm) ?? [];
   const script = lines.join("\n").replaceAll("cdktf-etcd ", "$CLI ");
   const run = project.shell(`set -e\n{\n${script}\n} >&2\nprintf %s "$ETCD_CONNECTION"`);
   return expectSuccess(run).then(({ stdout }) => stdout);
@@ -31,9 +38,11 @@ const connections = new Map<string, string>();
 const programs: Program[] = [];
 beforeAll(async () => {
   project = await CliProject.createKept({ members: 1 });
-  await project.write("examples/local.yaml", readFileSync(join(project.folder, "cluster.yaml")));
+  const clients = { ...clientsOf("examples/greeting-service/README.md"), ...clientsOf("docs/discovery.md") };
+  const definition = readFileSync(join(project.folder, "cluster.yaml"), "utf8") + stringify({ clients });
+  for (const file of ["cluster.yaml", "examples/local.yaml"]) await project.write(file, definition);
   await project.succeeds("up");
-  for (const example of EXAMPLES) connections.set(example, await giveAccess(`examples/${example}/README.md`));
+  for (const example of EXAMPLES) connections.set(example, await connect(`examples/${example}/README.md`));
 });
 afterAll(async () => {
   for (const { child } of programs) child.kill("SIGKILL");
@@ -128,7 +137,7 @@ test("greeting-client: its certificate cannot register a service", async () => {
 });
 
 test("docs/discovery.md: the application registers and discovers with its own certificate", async () => {
-  await giveAccess("docs/discovery.md");
+  await connect("docs/discovery.md");
   const page = readFileSync("docs/discovery.md", "utf8");
   const lines = [...page.matchAll(/^```ts\n(.*?)^```$/gms)].flatMap(([, code = ""]) => code.split("\n"));
   // The two programs become one, which keeps its registration so that it can discover it.

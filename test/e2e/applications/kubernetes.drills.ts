@@ -37,7 +37,6 @@ describe("Kubernetes with auth: true", { timeout: HANG_MS }, () => {
   test("kube-apiserver: starts with the printed flags", async () => {
     await page.follow("Create the cluster");
     expect(await page.etcdctl("auth", "status")).toContain("Authentication Status: true");
-    await page.follow("Give Kubernetes access");
     flags = page.configuration(
       await page.run("connect", "--client=kube-apiserver", "--output=kube-apiserver"),
     );

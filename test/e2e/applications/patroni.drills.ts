@@ -34,9 +34,14 @@ function useNewProject(): void {
   beforeEach(({ onTestFailed }) => onTestFailed(() => console.log(patroni.log())));
 }
 
-async function giveAccess(name = "patroni"): Promise<void> {
-  const rename = (block: string): string => block.replaceAll(/(?<!--output )patroni/g, name);
-  await page.follow("Give Patroni access", rename);
+/** Writes `cluster.yaml` with the page's entry under each of these names. */
+async function declare(...names: string[]): Promise<void> {
+  const entry = page.settings().clients!["patroni"]!;
+  await page.define({ clients: Object.fromEntries(names.map((name) => [name, entry])) });
+}
+
+async function configure(name = "patroni"): Promise<void> {
+  const rename = (block: string): string => block.replace("--client patroni", `--client ${name}`);
   printed = page.configuration(await page.follow("Configure Patroni", rename));
   printed.copyFiles();
 }
@@ -82,7 +87,7 @@ describe("Patroni with auth: true", { timeout: HANG_MS }, () => {
 
   test("Patroni: starts a primary and a replica with the printed section", async () => {
     await page.follow("Create the cluster");
-    await giveAccess();
+    await configure();
     await patroni.start(printed.section);
     await patroni.expectNoFailover();
     await page.run("verify");
@@ -125,12 +130,17 @@ describe("Patroni with auth: true", { timeout: HANG_MS }, () => {
     await expectUndisturbed(() => page.roll());
   });
 
-  test("Patroni: keeps its leader and timeline when a second user replaces its password", async () => {
+  test("Patroni: keeps its leader and timeline when a new name replaces its password", async () => {
+    const { password: oldPassword } = etcdSection();
     await expectUndisturbed(async () => {
-      await giveAccess("patroni-2");
+      await declare("patroni", "patroni-2");
+      await page.run("up");
+      await configure("patroni-2");
       await patroni.reload(printed.section);
-      await page.follow("Change the password");
+      await declare("patroni-2");
+      await page.run("up", "--yes");
     });
+    expect(etcdSection().password).not.toBe(oldPassword);
     expect((await page.etcdctl("user", "list")).match(/patroni.*/g)).toEqual(["patroni-2"]);
     await page.run("backup", "take");
     expect((await page.run("restore", "--dry-run")).output).not.toContain("locked out");
@@ -179,7 +189,7 @@ describe("Patroni on a cluster without authentication", { timeout: HANG_MS }, ()
   useNewProject();
 
   test("Patroni: starts with an ordinary certificate", async () => {
-    await page.define({ auth: false });
+    await page.define({ auth: false, clients: undefined });
     await page.run("up");
     await page.run("pki", "issue", "--client=patroni");
     const ordinary = page.configuration(await page.run("connect", "--client=patroni", "--output=patroni"));
@@ -190,12 +200,13 @@ describe("Patroni on a cluster without authentication", { timeout: HANG_MS }, ()
 
   test("Patroni: moves to auth: true without a failover", async () => {
     await expectUndisturbed(async () => {
-      await giveAccess();
+      await declare("patroni-2");
+      await page.run("pki", "init");
+      await configure("patroni-2");
       await patroni.pauseAndStopPatroni();
       await patroni.startPatroni(printed.section);
       await patroni.patronictl("resume", "--wait");
-      await page.define();
-      await page.run("up", "--yes");
+      expect((await page.run("up", "--yes")).output).toContain("will be locked out: patroni;");
     });
     await expectNoAccessWithoutPassword();
   });

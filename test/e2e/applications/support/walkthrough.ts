@@ -1,7 +1,8 @@
-import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
-import { parse } from "yaml";
+import { parse, stringify } from "yaml";
+import type { Clients } from "../../../../lib/cluster/definition-clients";
 import { CliProject, type CliResult, type ProjectOptions } from "../../../support/cli";
 import { expectSuccess } from "../../../support/succeeds";
 
@@ -12,6 +13,9 @@ export interface PrintedConfiguration {
   /** Copies the files that the output lists. @param sources selects some of them */
   copyFiles(sources?: RegExp): void;
 }
+
+/** The keys of `cluster.yaml` that a page or a test sets. */
+type Settings = ProjectOptions & { readonly clients?: Clients | undefined };
 
 /** Follows a page in `docs` with a local cluster. */
 export class Walkthrough {
@@ -29,10 +33,15 @@ export class Walkthrough {
   }
 
   /** Writes `cluster.yaml` with `auth` as `init` does, and with the settings of the page. */
-  async define(changes: ProjectOptions = {}): Promise<void> {
-    const hasSettings = sectionOf(this.page, "Create the cluster").includes("```yaml");
-    const settings = hasSettings ? (this.yaml("Create the cluster") as ProjectOptions) : {};
-    await this.project.define({ auth: true, ...settings, ...changes });
+  async define(changes: Settings = {}): Promise<void> {
+    const { clients, ...others } = { auth: true, ...this.settings(), ...changes };
+    await this.project.define(others);
+    if (clients !== undefined)
+      appendFileSync(join(this.project.folder, "cluster.yaml"), stringify({ clients }));
+  }
+
+  settings(): Settings {
+    return this.yaml("Create the cluster") as Settings;
   }
 
   yaml(heading: string): unknown {
@@ -41,9 +50,7 @@ export class Walkthrough {
 
   /** Runs the first shell block below a heading. */
   async follow(heading: string, edit = (block: string) => block): Promise<CliResult> {
-    const block = edit(blockOf(this.page, heading, "sh"))
-      .replaceAll(/^cdktf-etcd /gm, "$CLI ")
-      .replaceAll(`pki/${this.project.name}/`, `pki/${this.project.name}.local/`);
+    const block = edit(blockOf(this.page, heading, "sh")).replaceAll(/^cdktf-etcd /gm, "$CLI ");
     return expectSuccess(this.project.shell(`set -e\n${block}`));
   }
 
