@@ -50,6 +50,9 @@ function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: P
   if (value === null) {
     return at(message, placeOf(path) === "clients" ? NO_CLIENTS : "set a value, or remove the key");
   }
+  if (path[0] === "clients" && expected in COLLECTIONS) {
+    return at(message, "an entry of clients looks like this: shop: { readWrite: [/shop/] }");
+  }
   if (placeOf(path) === "members[]" && typeof value === "string") {
     return at(message, "write { name: etcd01 }, or with an address: { name: etcd01, address: 10.0.0.11 }");
   }

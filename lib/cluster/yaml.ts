@@ -89,6 +89,9 @@ export function readYaml(source: string, file: string): YamlSource {
   const [first] = [...document.errors, ...document.warnings];
   // The parser's message for this tells a programmer which function to call.
   if (first?.code === "MULTIPLE_DOCS") throw errorAt(first.pos[0], "only one YAML document is allowed");
+  if (first?.code === "BAD_ALIAS" && /^\*[\s,\]]/.test(`${text.slice(first.pos[0])}\n`)) {
+    throw errorAt(first.pos[0], "not valid YAML: * starts an alias", 'write it in quotes: "*"');
+  }
   if (first !== undefined) throw errorAt(first.pos[0], printable(first.message, text));
   if (!isMap(document.contents)) {
     throw errorAt(0, "must be a mapping (key: value) at the top level", MINIMAL_DEFINITION);

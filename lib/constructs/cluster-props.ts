@@ -172,7 +172,8 @@ function forProps(issue: PlacedIssue, input: unknown): PlacedIssue {
     return { ...issue, remedy: "write the range itself: synthesis computes the members' addresses from it" };
   }
 
-  if (!atKey) return issue;
+  // The keys of a client are the same as in `cluster.yaml`.
+  if (!atKey || path[0] === "clients") return issue;
   const keys = new Map(VALID_KEYS).set("", [...VALID_KEYS.get("")!, "provider", "dependsOn"]);
   for (const [parent, all] of keys) {
     const supported = all.filter((key) => !isOmitted(placeOf([parent, key])));
