@@ -157,15 +157,20 @@ test("connect: shows the entries for new applications, which then work", async (
 test("etcdctl, services and verify: show the entry that allows a denied request", async () => {
   const put = ["etcdctl", "--client", "web", "put", "/PREFIX/a", "1"];
   const verify = `verify --checks authentication --cert ${FILES}/app.crt --key ${FILES}/app.key`;
-  const register = project.start("services register api --endpoint api:80 --client shop".split(" "));
-  await expect.poll(() => register.output(), { timeout: HANG_MS }).toContain("in clients");
+  const register = "services register api --endpoint api:80 --client shop";
 
-  await follow((await project.run(put)).stderr, register.output(), await run(verify, EXIT.unhealthy));
+  await follow(
+    (await project.run(put)).stderr,
+    await run(register, EXIT.external),
+    await run(verify, EXIT.unhealthy),
+  );
   await project.succeeds(...put);
   await run(verify);
-  await expect.poll(() => register.output(), { timeout: HANG_MS }).toContain("registered as /micro/api/");
-  register.child.kill();
-  await register.result;
+
+  const running = project.start(register.split(" "));
+  await expect.poll(() => running.output(), { timeout: HANG_MS }).toContain("registered as /micro/api/");
+  running.child.kill();
+  await running.result;
 });
 
 test("services: warns that declaring a removed client makes its key valid again", async () => {
