@@ -135,16 +135,12 @@ function misfit({ name, passwordFile }: WantedClient, state: ClientsState): Diag
   const login = state.users.has(name) ? state.logins?.get(name) : undefined;
   if (login === undefined || (login === "no-password") === (passwordFile === undefined)) return undefined;
 
-  if (passwordFile === undefined) {
-    return {
-      message: "its user has a password, and etcd cannot remove it",
-      remedy: "declare the client under a new name, or set password: true if the application uses it",
-    };
-  }
-  return {
-    message: "its user has no password, and etcd cannot add one",
-    remedy: "declare the client under a new name, or remove password: true",
-  };
+  const message =
+    passwordFile === undefined
+      ? "its user has a password, and etcd cannot remove it"
+      : "its user has no password, and etcd cannot add one";
+  // Changing `password` would not help, because the certificate already fits the entry.
+  return { message, remedy: "declare the client under a new name" };
 }
 
 function passwordProblem(wanted: WantedClient, state: ClientsState): Diagnostic | undefined {

@@ -25,7 +25,7 @@ export async function fromDeploy(options: EndpointOptions): Promise<Omit<Resolve
   const outputs = await deployedOutputs(options);
   const { name, target, members, learners, release } = outputs;
   const defined = await definitionOf(outputs, options);
-  const tls = readClusterTls(options, outputs);
+  const tls = readClusterTls({ ...options, clients: defined?.clients }, outputs);
   const ofMembers = memberUsers(outputs, outputs.tls, [...members, ...(defined?.members ?? [])]);
 
   return {

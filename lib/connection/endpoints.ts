@@ -49,8 +49,7 @@ export async function resolveEndpoints(
   // Imported only if needed, because loading zod takes as long as the requests to three members.
   const { fromDeploy } = await import("./cluster-endpoints.js");
   // A deployed cluster has its own certificates, so those in etcdctl's variables are not used.
-  const clients = options.client === undefined ? undefined : (await selectedDefinition(options))?.clients;
-  const resolved = await fromDeploy({ ...options, clients });
+  const resolved = await fromDeploy(options);
   const hasTls = resolved.tls !== undefined;
   reportIgnored(options, variables, hasTls);
   const user = userOf(options, hasTls ? { ...variables, user: undefined } : variables);

@@ -77,7 +77,7 @@ export async function applicationConfiguration(
   const needsPassword = isPatroni && (hasAuth || !leaf.hasCommonName);
   const certificate = missingCertificate(client, leaf, needsPassword);
   const passwordFile = pkiLayout(deployed).passwordFile(client);
-  const access = missingAccess(found, leaf, { hasAuth, needsPassword, passwordFile });
+  const access = missingAccess(found, { hasAuth, needsPassword, passwordFile });
   if (certificate !== undefined) {
     const { message, remedy } = describeNeeds(client, [certificate, ...access], "  ");
     throw new ExternalError(message, { remedy });
@@ -234,7 +234,6 @@ function missingCertificate(client: string, leaf: LeafPlan, needsPassword: boole
 
 function missingAccess(
   found: FoundUser | undefined,
-  leaf: LeafPlan,
   {
     hasAuth,
     needsPassword,
@@ -262,6 +261,6 @@ function missingAccess(
       remedy: "use a different name",
     });
   }
-  const commands = passwordCommands({ name, exists, access }, leaf.keyFile);
+  const commands = passwordCommands({ name, exists, access }, passwordFile);
   return [{ what: "a user with a password", commands }, ...keys.map((what) => ({ what, commands: [] }))];
 }

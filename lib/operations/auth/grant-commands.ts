@@ -28,20 +28,17 @@ function keysOption(prefix: string | undefined): string {
   return prefix === "" ? "--all-keys" : `--prefix ${formatPrefix(prefix)}`;
 }
 
-/** Returns the path of a client's password file. It is beside the client's key, where Git ignores it. */
-const passwordFileOf = (keyFile: string): string => keyFile.replace(/\.key$/, ".password");
-
 /**
  * Returns shell commands that create an etcd user with a password, and grant it access.
  *
  * @param user.exists whether the user already exists; if so, the commands delete and recreate it
  * @param user.access options for `cdktf-etcd grant`, e.g. `--prefix /app/ --read`
+ * @param file path of its password, which the commands create if it is missing
  */
 export function passwordCommands(
   { name, exists, access }: { name: string; exists: boolean; access: string },
-  keyFile: string,
+  file: string,
 ): string[] {
-  const file = passwordFileOf(keyFile);
   const user = quoteForShell(name);
 
   const commands = existsSync(file) ? [] : [`(umask 077; openssl rand -hex 24 > ${file})`];

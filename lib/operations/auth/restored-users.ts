@@ -7,7 +7,7 @@ import type { RestoredUsers } from "../../backups/review";
 import type { BackupContext } from "../../backups/take";
 import { conflictOf, managedUsers, memberUsers, updateUsers } from "../../changes/member-users";
 import type { Cluster } from "../../cluster/cluster";
-import { OPERATOR } from "../../cluster/pki-layout";
+import { OPERATOR, pkiLayout } from "../../cluster/pki-layout";
 import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
@@ -75,7 +75,7 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
       const present = await withClient((client) => listPermissions(client, undefined, signal)).catch(
         ignoreOwnError,
       );
-      commands = leaves.flatMap((leaf) => grantCommands(leaf, users.has(leaf.owner), present));
+      commands = leaves.flatMap((leaf) => grantCommands(cluster, leaf, users.has(leaf.owner), present));
     },
 
     apply: () =>
@@ -115,11 +115,17 @@ function refuseConflicts({ users }: Authentication, cluster: Cluster): void {
  *
  * @param exists whether the application's etcd user exists in the restored backup
  */
-function grantCommands(leaf: LeafPlan, exists: boolean, present: GrantReport | undefined): string[] {
-  const { owner: name, hasCommonName, keyFile } = leaf;
+function grantCommands(
+  cluster: Cluster,
+  leaf: LeafPlan,
+  exists: boolean,
+  present: GrantReport | undefined,
+): string[] {
+  const { owner: name, hasCommonName } = leaf;
+  const passwordFile = pkiLayout(cluster).passwordFile(name);
   const roles = present?.users.find((user) => user.name === name)?.roles ?? [];
   return grantOptionsFor(roles).flatMap((access, index) => {
-    if (index === 0 && !hasCommonName) return passwordCommands({ name, exists, access }, keyFile);
+    if (index === 0 && !hasCommonName) return passwordCommands({ name, exists, access }, passwordFile);
     return `${commandFor("grant", AS_OPERATOR)} ${name} ${access}`;
   });
 }

@@ -108,7 +108,9 @@ async function undeclaredUsers(
       `To keep it, add its line under clients, and run ${quotedCommand("up")}:`,
   );
   const lines = users.map((user) => `  ${declarationOf(user, withPassword.includes(user.name))}`);
-  return { ...finding, yaml: ["clients:", ...lines] };
+  // With nothing but comments below it, the key would have no value.
+  const hasEntry = lines.some((line) => !line.trimStart().startsWith("#"));
+  return { ...finding, yaml: hasEntry ? ["clients:", ...lines] : lines };
 }
 
 function listOf(names: readonly string[]): string {
