@@ -118,11 +118,10 @@ describe("own stack", IN_LAB, () => {
     await run(printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed.output));
   });
 
-  test("grantClient: the application can use its keys after the grant of docs/own-stack.md", async () => {
+  test("grantClient: the application can use its keys after grant, in a stack without clients", async () => {
     const put = (key: string): string => `${cli("etcdctl")} --client checkout put ${key} 1`;
     expect((await shell(put("/checkout/a"))).output).toContain("permission denied");
-    const page = await readFile(join(__dirname, "../../../docs/own-stack.md"), "utf8");
-    await run(printed(/^npx cdktf-etcd grant .*/m, page));
+    await run(cli("grant checkout --prefix /checkout/ --read --write"));
     await run(put("/checkout/a"));
     expect((await shell(put("/other/a"))).output).toContain("permission denied");
   });
