@@ -77,7 +77,7 @@ describe("keys", () => {
   test.each<[object, string]>([
     [
       { colour: 1 },
-      "colour: unknown key; valid keys: name, members, learners, etcd, tls, auth, postDeployCheck, aws, provider, dependsOn",
+      "colour: unknown key; valid keys: name, members, learners, etcd, tls, auth, clients, postDeployCheck, aws, provider, dependsOn",
     ],
     [{ dependson: [] }, 'dependson: unknown key; did you mean "dependsOn"?'],
     [
