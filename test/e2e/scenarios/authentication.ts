@@ -14,6 +14,8 @@ const isEnabled = async (bed: Testbed): Promise<boolean> =>
   (await bed.etcdctl("auth status")).includes("Status: true");
 const withoutYes = (bed: Testbed): string[] => bed.up.filter((word) => word !== "--yes");
 
+const DECLARE_THEM = "to keep them, declare them in clients, and run `cdktf-etcd up`";
+
 /** A definition without `auth`, and a first deploy. */
 const BY_DEFAULT: readonly Scenario[] = [
   {
@@ -102,7 +104,9 @@ const BY_DEFAULT: readonly Scenario[] = [
       await bed.shell(`for file in $(ls pki/*/clients/* | grep -v /operator); do rm $file; done
         for user in $(etcdctl user list); do etcdctl user delete $user; done`);
       await bed.edit({ auth: undefined });
-      expect(await bed.fails(["verify"])).toMatch(/✗ authentication setting[^]*grant[^]*auth:\s+false/);
+      expect(await bed.fails(["verify"])).toMatch(
+        /✗ authentication setting[^]*in\s+clients[^]*auth:\s+false/,
+      );
 
       await bed.etcdctl("user add shop --no-password");
       expect(await bed.refuses(withoutYes(bed))).toMatch(/shop +none[^]*cannot ask/);
@@ -112,16 +116,17 @@ const BY_DEFAULT: readonly Scenario[] = [
       expect(await bed.refuses(withoutYes(bed))).toMatch(/will be locked out: web;[^]*cannot ask/);
       // A local cluster that has lost its record is not new.
       await bed.shell("rm -f .cdktf-etcd/*/cluster.json");
-      expect(await bed.refuses(withoutYes(bed))).toContain("will be locked out: web;");
+      expect(await bed.refuses(withoutYes(bed))).toContain(`will be locked out: web; ${DECLARE_THEM}`);
       await run(bed, "etcdctl --client web put /web/a 1");
 
       // The advice of `verify` has two ways out.
       await bed.edit({ auth: false });
       await run(bed, "verify --checks auth-setting --strict");
       await bed.undo();
-      await bed.shell("rm pki/*/clients/web.*");
+      await bed.edit({ clients: { web: { readWrite: ["/web/"] } } });
       await bed.succeeds(withoutYes(bed));
       expect(await isEnabled(bed)).toBe(true);
+      await run(bed, "etcdctl --client web put /web/a 2");
       await bed.expectAsDefined();
     },
   },
@@ -187,7 +192,9 @@ export const AUTHENTICATION: readonly Scenario[] = [
       const backup = (await bed.backups()).at(-1);
       await bed.edit({ auth: true });
       expect(await bed.fails(["verify"])).toContain("✗ authentication setting");
-      expect(await bed.refuses(withoutYes(bed))).toMatch(/will be locked out: shop;[^]*cannot ask/);
+      expect(await bed.refuses(withoutYes(bed))).toMatch(
+        RegExp(`will be locked out: shop; ${DECLARE_THEM}[^]*cannot ask`),
+      );
 
       const name = TRAITS[bed.driver.target].hasMemberUsers ? bed.driver.nameOf("a") : "operator";
       // An earlier row may have left this user.
@@ -223,7 +230,9 @@ export const AUTHENTICATION: readonly Scenario[] = [
       // Where the target asks, `during` holds the command at its question.
       const roll = ["roll", "--all", ...(TRAITS[bed.driver.target].asks ? [] : ["--yes"])];
       const output = await bed.during(roll, () => bed.etcdctl("user add intruder:secret"));
-      expect(output).toMatch(/intruder +none[^]*set the password of intruder[^]*enabled authentication/);
+      expect(output).toMatch(
+        /have the permissions below[^]*intruder +none[^]*set the password of intruder[^]*enabled authentication/,
+      );
       expect(output.match(/receiving a snapshot/g)).toHaveLength(2);
 
       await bed.etcdctl("auth disable");

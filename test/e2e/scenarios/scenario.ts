@@ -7,7 +7,13 @@ import { LIFETIME_MS } from "../../support/timeouts";
 type Tier = "integration" | "drills";
 
 /** The drills over SSH have one lab for each chain. A row starts with the cluster that the previous one left. */
-export const SSH_CHAINS = ["one member", "three members", "new cluster", "killed first run"] as const;
+export const SSH_CHAINS = [
+  "one member",
+  "three members",
+  "new cluster",
+  "killed first run",
+  "clients",
+] as const;
 type SshChain = (typeof SSH_CHAINS)[number];
 
 /** The targets on which a row runs, each with its tier or its chain. */

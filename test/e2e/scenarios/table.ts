@@ -8,6 +8,7 @@ import type { Member } from "../../support/drivers/driver";
 import { newestRelease } from "../../support/etcd";
 import type { Testbed } from "../../support/testbed";
 import { AUTHENTICATION } from "./authentication";
+import { CLIENTS } from "./clients";
 import { RESTORES } from "./restore";
 import type { Scenario } from "./scenario";
 import { WATCHES } from "./watches";
@@ -357,4 +358,5 @@ export const SCENARIOS: readonly Scenario[] = [
   ...REPAIRS,
   ...AUTHENTICATION,
   ...WATCHES,
+  ...CLIENTS,
 ];
