@@ -73,16 +73,21 @@ describe("docs/applications.md", { timeout: HANG_MS }, () => {
     expect(early.stderr).toMatch(
       /^warning: authentication is not enabled: .*\n.*set auth: true.*\n {4}cdktf-etcd up$/m,
     );
-    const asEarly = ["etcdctl", "--client", "early", "user"];
-    await project.run([...asEarly, "add", "early", "--no-password"]);
-    await project.run([...asEarly, "grant-role", "early", "root"]);
+    const pki = "pki/demo.local";
+    const asEarly = [
+      `--cacert=${pki}/client-ca.crt`,
+      `--cert=${pki}/clients/early.crt`,
+      `--key=${pki}/clients/early.key`,
+    ];
+    await project.etcdctl(["user", "add", "early", "--no-password", ...asEarly]);
+    await project.etcdctl(["user", "grant-role", "early", "root", ...asEarly]);
 
     await follow(project, ...blocksOf("Enable it by hand", "sh"));
     expect(await project.succeeds("verify")).toContain("besides root and operator: early\n");
   });
 
   test("enable it by hand: commands print the remedy if the operator has no user", async () => {
-    await project.run(["etcdctl", "user", "delete", "operator"]);
+    await project.etcdctl(["user", "delete", "operator"]);
     let remedy: string[] = [];
     for (const command of [["grant"], ["etcdctl", "get", "/app/colour"]]) {
       const { stderr } = await project.run(command);
