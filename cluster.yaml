@@ -6,7 +6,7 @@ name: shop
 target: aws
 members: 3
 
-# Each application can use only the keys that `cdktf-etcd grant` gives it.
+# Each application can use only the keys that its entry in `clients` gives it.
 # See docs/applications.md#give-an-application-access
 auth: true
 
