@@ -69,6 +69,7 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
     lab.refusedAgent = "etcd-1";
     terminal = new Terminal(lab);
     await edit("aws.cloudInit", CLOUD_INIT);
+    await edit("clients", { batch: { readWrite: ["/batch/"] } });
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
@@ -83,10 +84,8 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
     await endsHealthy(terminal, "shop", readme("cdktf-etcd verify"));
   });
 
-  test("grant: limits an application to its own keys, without a roll after the first deploy", async () => {
+  test("clients: the first deploy limits an application to its own keys", async () => {
     const etcdctl = "cdktf-etcd etcdctl --client batch --command-timeout=1m";
-    await terminal.succeeds("cdktf-etcd pki issue --client batch");
-    await terminal.succeeds("cdktf-etcd grant batch --prefix /batch/ --read --write --call-timeout 1m");
     await terminal.succeeds(`${etcdctl} put /batch/a 1`);
     expect(await terminal.fails(`${etcdctl} put /shop/a 1`)).toContain("permission denied");
   });
