@@ -29,9 +29,11 @@ describe("upgrades on AWS", IN_LAB, () => {
     await useDeployPolicy(lab);
     expect(await succeeds(lab.deploy())).toContain("cluster demo on AWS is healthy");
     await expectBooted(lab);
+    // The first `up` leaves the check due.
+    await succeeds(lab.deploy("npx cdktf deploy"));
   }, STEP_MS);
 
-  test("plan: changes no resource on AWS after an upgrade of the provider", async () => {
+  test("plan: is empty after an upgrade of the AWS provider", async () => {
     const { project } = lab;
     const folder = await project.synth();
     const lockFile = () => readFile(join(folder, ".terraform.lock.hcl"), "utf8");
@@ -40,8 +42,7 @@ describe("upgrades on AWS", IN_LAB, () => {
     await project.terraform.run(folder, ["init", "-upgrade"]);
     expect(await lockFile()).toContain(`= "${PROVIDER_VERSION}"`);
     expect(await planOf(project.terraform, folder)).toMatchObject({
-      // The first `up` leaves the check due.
-      actions: [expect.stringContaining("verify_endpoints")],
+      isEmpty: true,
       warnings: [],
       errors: [],
     });
