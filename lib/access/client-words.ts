@@ -70,7 +70,7 @@ export function declarationOf(user: User, hasPassword: boolean): string {
   const omitted = isRoot ? [] : beyond(permissions, declared);
   const comment =
     omitted.length === 0 ? "" : ` # cannot be declared: ${omitted.map(permissionWords).join(", ")}`;
-  if (keys.length === 0) return `# ${user.name} has no access to a prefix${comment}`;
+  if (keys.length === 0) return `# ${user.name} has no prefix that it can read${comment}`;
 
   if (hasPassword) keys.push("password: true");
   return `${user.name}: { ${keys.join(", ")} }${comment}`;

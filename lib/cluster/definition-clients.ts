@@ -17,6 +17,10 @@ function parsePrefixText(prefix: string): Parsed<string> {
     return refuse("must not contain control characters or decomposed accents", prefix, "type it again");
   }
 
+  if (/[/*][\s,]+\//.test(prefix)) {
+    return refuse("must be a single prefix", prefix, "write a list, e.g. [/shop/, /cart/]");
+  }
+
   const problem = prefixProblem(prefix);
   return problem === undefined ? { ok: true, value: prefix } : { ok: false, message: problem };
 }

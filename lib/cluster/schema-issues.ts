@@ -24,7 +24,8 @@ export function schemaIssues(schema: z.ZodType, input: unknown): PlacedIssue[] {
 }
 
 /** The remedy for an empty `clients:`. It is not read as `{}`, because a slip would then delete all their users. */
-const NO_CLIENTS = "to declare no clients, and delete the users of earlier ones, write `clients: {}`";
+const NO_CLIENTS =
+  "add an indented entry below it; to declare no clients, and delete the users of earlier ones, write `clients: {}`";
 
 function describe(zodIssue: ZodIssue, schema: z.ZodType, input: unknown, base: Path): PlacedIssue[] {
   const path = [...base, ...zodIssue.path];

@@ -1,8 +1,9 @@
 /** What `restore` does about `auth: true` and `clients`, and about applications that have no user in the backup. */
+import { markedClients } from "../../access/clients";
 import { etcdctlCommand } from "../../access/revocation";
 import { ROOT } from "../../access/users";
 import type { Authentication } from "../../backups/auth-buckets";
-import { isRootIn } from "../../backups/authentication";
+import { isRootIn, listOf } from "../../backups/authentication";
 import type { RestoredUsers } from "../../backups/review";
 import type { BackupContext } from "../../backups/take";
 import { conflictOf, managedUsers, memberUsers, updateUsers } from "../../changes/member-users";
@@ -30,9 +31,6 @@ const RESTART_WARNING =
   "warning: after the restore, restart clients that log in with a password, or use locks or elections; " +
   "for Patroni, see docs/patroni.md";
 
-const CLIENTS_NOTE =
-  "then each declared client gets its access, and the users of deleted entries are deleted";
-
 /** The plan of a restore has shown its users, and who is locked out. */
 const ALREADY_CONFIRMED: AuthRequest = { isNew: false, review: () => undefined };
 
@@ -50,7 +48,7 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
 
       const { clients } = cluster;
       appliesClients = clients !== undefined && !keepsUsers;
-      if (appliesClients) onLine(CLIENTS_NOTE);
+      if (appliesClients) describeClients(state, cluster).forEach((line) => onLine(line));
 
       const applications = [
         ...lockedOut(cluster, [], []).map(({ owner }) => owner),
@@ -96,6 +94,24 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
       if (hasPasswords) onLine("the password in each file must match the configuration of its application");
     },
   };
+}
+
+/** Returns the lines of the plan about what `clients` does to the users of a backup. */
+function describeClients({ users, roles }: Authentication, cluster: Cluster): string[] {
+  const declared = Object.keys(cluster.clients ?? {});
+  const marked = markedClients([...roles.keys()]);
+  const others = [...users.keys()].filter((name) => ![...managedUsers(cluster), ...declared].includes(name));
+  const deleted = others.filter((name) => marked.includes(name));
+  const kept = others.filter((name) => !marked.includes(name));
+
+  const lines = ["then each declared client gets its present access"];
+  if (deleted.length > 0) lines.push(`then the users of deleted entries are deleted: ${listOf(deleted)}`);
+  if (kept.length > 0) {
+    lines.push(
+      `warning: these users of the backup were not declared, so they get their access back: ${listOf(kept)}`,
+    );
+  }
+  return lines;
 }
 
 function refuseConflicts({ users }: Authentication, cluster: Cluster): void {

@@ -1,5 +1,5 @@
 import { isAuthEnabled } from "../../access/users";
-import { clientsDiffer } from "../../changes/client-users";
+import { clientDifferences } from "../../changes/client-users";
 import {
   ClusterClient,
   settle,
@@ -103,7 +103,7 @@ export class AwsAccess {
     const endpoints = this.outputs.members.map(({ endpoint }) => endpoint);
     const confirm = async (client: ClusterClient): Promise<boolean> => {
       const { member, value: isEnabled } = await client.hedged(isAuthEnabled, { signal });
-      return isEnabled && !(await clientsDiffer(member, cluster));
+      return isEnabled && (await clientDifferences(member, cluster)).length === 0;
     };
     const answer = await ClusterClient.with(
       { endpoints, tls, connectTo, callTimeoutMs: defaultCallTimeoutMs },

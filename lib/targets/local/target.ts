@@ -6,13 +6,14 @@ import { readWatchMark } from "../../access/watch-mark";
 import type { BackupStore } from "../../backups/backup";
 import { refuseEmptyCluster } from "../../backups/empty-cluster";
 import type { EtcdTools } from "../../binaries/tools";
-import { clientsDiffer } from "../../changes/client-users";
+import { clientDifferences } from "../../changes/client-users";
 import { votersOf } from "../../changes/cluster-state";
 import { planSteps } from "../../changes/compare";
 import { settle } from "../../client";
 import { stateFileName, type LocalCluster } from "../../cluster/cluster";
 import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
 import { CdktfEtcdError } from "../../common/errors";
+import { joinAnd } from "../../common/messages";
 import { protectFolder } from "../../common/private-folder";
 import { stateDirOf } from "../../project/folders";
 import type { Io } from "../../project/io";
@@ -104,30 +105,39 @@ export class LocalTarget implements DeploymentTarget {
   private async trigger(): Promise<string> {
     const { cluster, stateDir } = this;
     const last = readLocalRecord(stateDir)?.trigger;
-    if (last !== undefined && !(await this.hasWork())) return last;
-    return existsSync(stateFileName(cluster)) ? new Date().toISOString() : "first deploy";
+    const { hasWork, recreated = [] } = last === undefined ? { hasWork: true } : await this.findWork();
+    if (last !== undefined && !hasWork) return last;
+
+    const stamp = existsSync(stateFileName(cluster)) ? new Date().toISOString() : "first deploy";
+    // The entries of these clients are unchanged, so nothing else in the plan would name them.
+    return recreated.length === 0 ? stamp : `${stamp}: recreate the deleted user of ${joinAnd(recreated)}`;
   }
 
-  private async hasWork(): Promise<boolean> {
+  /** Returns whether `up` has something to do, and the names of the clients whose users it would recreate. */
+  private async findWork(): Promise<{ hasWork: boolean; recreated?: string[] }> {
     const { cluster, stateDir } = this;
     const { signal } = new AbortController();
     try {
       const etcd = await findEtcd(cluster, { current: currentEtcd(cluster, stateDir), offline: true });
       const machines = new LocalMachines(cluster, { etcd }, { signal, onLine: () => undefined });
       const state = await machines.look();
-      if (planSteps(state).length > 0) return true;
-      if (!state.hasQuorum) return false;
+      const hasSteps = planSteps(state).length > 0;
+      if (!state.hasQuorum) return { hasWork: hasSteps };
 
       return await machines.etcd.withClient(votersOf(state.listed), async (client) => {
         const { member, value: isEnabled } = await client.hedged(isAuthEnabled);
-        if (!isEnabled) return cluster.auth === true;
-        if (await clientsDiffer(member, cluster)) return true;
+        if (!isEnabled) return { hasWork: hasSteps || cluster.auth === true };
+
+        const differences = await clientDifferences(member, cluster);
         const mark = await settle(readWatchMark(member));
-        return mark.ok && mark.value !== undefined;
+        return {
+          hasWork: hasSteps || differences.length > 0 || (mark.ok && mark.value !== undefined),
+          recreated: differences.flatMap((one) => ("kind" in one && one.kind === "recreate" ? one.name : [])),
+        };
       });
     } catch (error) {
       // `up` reports it.
-      if (error instanceof CdktfEtcdError) return true;
+      if (error instanceof CdktfEtcdError) return { hasWork: true };
       throw error;
     }
   }

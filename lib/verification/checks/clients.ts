@@ -81,13 +81,16 @@ async function audit(
     findings.push(
       warned(
         `cannot test the login, because the password is not found: ${listOf(unchecked.map(({ passwordFile }) => passwordFile!))}`,
-        "Copy each file from a machine that has it.",
+        "Put each client's password in its file, e.g. by copying it from a machine that has it.",
       ),
     );
   }
 
   if (undeclared.length > 0) {
-    findings.push(await undeclaredUsers(member, undeclared, state, toleratesUndeclared));
+    const { yaml, ...finding } = await undeclaredUsers(member, undeclared, state, toleratesUndeclared);
+    // The first entries replace `clients: {}`. Later ones must not replace the others.
+    const needsKey = wanted.length === 0 && yaml.some((line) => !line.trimStart().startsWith("#"));
+    findings.push({ ...finding, yaml: needsKey ? ["clients:", ...yaml] : yaml });
   }
   return findings.length > 0 ? findings : [passed(`${counted(wanted.length, "client")}, and no other user`)];
 }
@@ -97,7 +100,7 @@ async function undeclaredUsers(
   users: readonly User[],
   { isAuthEnabled }: ClientsState,
   isTolerated: boolean,
-): Promise<Finding> {
+): Promise<Finding & { readonly yaml: readonly string[] }> {
   const names = users.map(({ name }) => name);
   const withPassword = isAuthEnabled ? await usersWithPassword(member, names) : [];
 
@@ -108,9 +111,7 @@ async function undeclaredUsers(
       `To keep it, add its line under clients, and run ${quotedCommand("up")}:`,
   );
   const lines = users.map((user) => `  ${declarationOf(user, withPassword.includes(user.name))}`);
-  // With nothing but comments below it, the key would have no value.
-  const hasEntry = lines.some((line) => !line.trimStart().startsWith("#"));
-  return { ...finding, yaml: hasEntry ? ["clients:", ...lines] : lines };
+  return { ...finding, yaml: lines };
 }
 
 function listOf(names: readonly string[]): string {

@@ -62,7 +62,9 @@ describe("clients with cdktf deploy", { timeout: SLOW_MS }, () => {
   test("a change by hand: makes the next deploy run, which reverts it", async () => {
     await succeeds(project.etcdctl(["role", "grant-permission", "cdktf-etcd:shop", "write", "/other/a"]));
     await succeeds(project.etcdctl(["user", "delete", "search"]));
-    expect(await deploy()).toContain("client search: recreate its user");
+    expect(await deploy()).toMatch(
+      /~ trigger .*recreate the deleted user of search"[^]*client search: recreate its user/,
+    );
     expect([await canWrite("search", "/search/a"), await canWrite("shop", "/other/a")]).toEqual([
       true,
       false,
