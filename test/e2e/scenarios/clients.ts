@@ -84,8 +84,10 @@ const LIFE_CYCLE: readonly Scenario[] = [
     title:
       "clients: a user of grant is taken over without a denied request, deleted, and restored by an undo",
     on: { local: "drills", ssh: ["clients", 2], aws: "drills" },
-    from: { members: THREE },
+    // This deletes the clients of an earlier row.
+    from: { members: THREE, clients: {} },
     async run(bed) {
+      await bed.edit({ clients: undefined });
       await run(bed, "pki issue --client orders");
       await run(bed, "grant orders --all-keys --read --write");
       const application = new Application(bed.driver, "orders");
@@ -94,7 +96,10 @@ const LIFE_CYCLE: readonly Scenario[] = [
       const output = await declare(bed, { orders: APPLICATION });
       expect(output).toMatch(/client orders: take over its user, which was created by hand; revoke write/);
       await application.next("wrote", "saw");
-      expect(application).toMatchObject({ denials: 0, watches: 1 });
+      expect({ denials: application.denials, watches: application.watches }).toEqual({
+        denials: 0,
+        watches: 1,
+      });
       expect(await write(bed, "orders")).toContain(DENIED);
 
       const status = await bed.etcdctl("auth status");
