@@ -1,7 +1,7 @@
 /** Describes the changes of clients for a plan, and existing users as entries of `clients`. */
-import { quoteForShell } from "../common/messages";
+import { joinAnd, quoteForShell } from "../common/messages";
 import { CLIENT_NAME } from "../common/client-name";
-import { accessOf, type ClientAccess, type ClientChange, type ClientProblem } from "./compare-clients";
+import { accessOf, isAny, type ClientAccess, type ClientChange, type ClientProblem } from "./compare-clients";
 import { accessWords, rangeWords, textOf } from "./permission-table";
 import { beyond, isSameRange, overlap, prefixOf, type Permission } from "./permissions";
 import { prefixProblem, writePrefix } from "../common/prefix";
@@ -42,7 +42,17 @@ export function describeChange({ name, kind, wanted, gained, lost, steps }: Clie
   return `${clientLabel(name)}: ${parts.join("; ")}`;
 }
 
-const isAny = ({ isRoot, permissions }: ClientAccess): boolean => isRoot || permissions.length > 0;
+/** Returns short phrases that name the clients whose changes need consent, e.g. `delete the user of shop and cart`. */
+export function summarizeConsent(changes: readonly ClientChange[]): string[] {
+  const groups = {
+    "delete the user of": changes.filter(({ kind }) => kind === "delete"),
+    "recreate the deleted user of": changes.filter(({ kind }) => kind === "recreate"),
+    "take access from": changes.filter(({ lost }) => isAny(lost)),
+  };
+  return Object.entries(groups)
+    .filter(([, group]) => group.length > 0)
+    .map(([words, group]) => `${words} ${joinAnd(group.map(({ name }) => name))}`);
+}
 
 const accessList = ({ isRoot, permissions }: ClientAccess): string =>
   isRoot ? "the role root" : permissions.map(permissionWords).join(", ");

@@ -3,6 +3,7 @@
  * The role is created first and deleted last, so that a later run knows which users it may delete.
  */
 import type { MemberClient } from "../client";
+import { CLIENT_NAME } from "../common/client-name";
 import type { Diagnostic } from "../common/errors";
 import type { Permission, Role } from "./permissions";
 import { readNames, readRoles, readUsers, tryLogins, type Login, type User } from "./users";
@@ -15,8 +16,8 @@ export const roleOfClient = (name: string): string => `${ROLE_PREFIX}${name}`;
 /** Returns the names of the clients that have their role among `roles`, because a definition has declared them. */
 export function markedClients(roles: readonly string[]): string[] {
   const names = roles.filter(isClientRole).map((role) => role.slice(ROLE_PREFIX.length));
-  // A second colon belongs to a bridge: see apply.ts.
-  return names.filter((name) => name !== "" && !name.includes(":"));
+  // This also leaves out the bridges of apply.ts, which have a second colon.
+  return names.filter((name) => CLIENT_NAME.test(name));
 }
 
 const isClientRole = (role: string): boolean => role.startsWith(ROLE_PREFIX);
@@ -34,6 +35,10 @@ export interface WantedClient {
   readonly passwordFile: string | undefined;
   /** The content of that file. @default - the file is missing */
   readonly password?: string | undefined;
+  /** Whether its certificate is not on this machine. @default false */
+  readonly lacksCertificate?: boolean;
+  /** Whether a plan may count on a new password, which is created with the first certificate. @default false */
+  readonly getsPassword?: boolean;
   /** Why its files do not fit the entry. @default - they do */
   readonly problem?: Diagnostic | undefined;
 }

@@ -40,7 +40,7 @@ export interface ClientAccess {
   readonly permissions: readonly Permission[];
 }
 
-/** A difference that only the user can repair. No run changes such a client. */
+/** A difference that only the user can repair. Until then, such a client can only lose access. */
 export interface ClientProblem extends Diagnostic {
   readonly name: string;
 }
@@ -49,6 +49,8 @@ export interface ClientComparison {
   /** The changes. Deletions come first, so that no failure of a different change delays them. */
   readonly changes: readonly ClientChange[];
   readonly problems: readonly ClientProblem[];
+  /** Names of the clients for which a certificate should be created. */
+  readonly needCertificates: readonly string[];
   /** The users that are not ours, and that no definition has declared. */
   readonly undeclared: readonly User[];
 }
@@ -60,7 +62,13 @@ export interface CompareOptions {
   readonly isNew?: boolean;
 }
 
+/** The state of the users, and whether this run has created the cluster. */
+type Found = ClientsState & { readonly isNew: boolean };
+
 const NO_ACCESS: ClientAccess = { isRoot: false, permissions: [] };
+
+/** The longest password that etcd accepts: https://pkg.go.dev/golang.org/x/crypto/bcrypt#GenerateFromPassword */
+const MAX_PASSWORD_BYTES = 72;
 
 export function compareClients(
   clients: readonly WantedClient[],
@@ -73,39 +81,62 @@ export function compareClients(
     ({ name }) => !known.has(name) && !removed.includes(name),
   );
 
-  const changes = removed.map((name) => removal(name, state));
-  const problems: ClientProblem[] = [];
-  for (const wanted of clients) {
-    const { name } = wanted;
-    const replaces = isNew && !state.isAuthEnabled && misfit(wanted, state) !== undefined;
-    const present = replaces ? withoutUser(state, name) : state;
-
-    const problem = wanted.problem ?? misfit(wanted, present) ?? passwordProblem(wanted, present);
-    if (problem !== undefined) {
-      problems.push({ name, ...problem });
-      continue;
-    }
-
-    const change = changeOf(wanted, present);
-    if (change === undefined) continue;
-    changes.push(
-      replaces ? { ...change, kind: "replace", steps: [deleteUser(name), ...change.steps] } : change,
-    );
-  }
-  return { changes, problems, undeclared };
+  const compared = clients.map((wanted) => compareClient(wanted, { ...state, isNew }));
+  return {
+    changes: [
+      ...removed.map((name) => removal(name, state)),
+      ...compared.flatMap(({ change }) => change ?? []),
+    ],
+    problems: compared.flatMap(({ name, problem }) => (problem === undefined ? [] : { name, ...problem })),
+    needCertificates: compared.flatMap(({ name, needsCertificate }) => (needsCertificate ? name : [])),
+    undeclared,
+  };
 }
 
+interface ComparedClient {
+  readonly name: string;
+  readonly change: ClientChange | undefined;
+  readonly problem?: Diagnostic;
+  readonly needsCertificate: boolean;
+}
+
+function compareClient(wanted: WantedClient, found: Found): ComparedClient {
+  const { name, lacksCertificate = false } = wanted;
+  const replaces = found.isNew && !found.isAuthEnabled && misfit(wanted, found) !== undefined;
+  const state = replaces ? withoutUser(found, name) : found;
+  const change = changeOf(wanted, state);
+
+  const problem = wanted.problem ?? misfit(wanted, state) ?? passwordProblem(wanted, state);
+  if (problem !== undefined) {
+    const onlyRevokes = change?.kind === "update" && !isAny(change.gained);
+    // A certificate for an entry that does not fit would make the name unusable.
+    return { name, problem, change: onlyRevokes ? change : undefined, needsCertificate: false };
+  }
+
+  // A first certificate comes with a new password, which would not be that of an existing user.
+  const lacksPassword = wanted.passwordFile !== undefined && wanted.password === undefined;
+  const needsCertificate = lacksCertificate && !(lacksPassword && state.users.has(name));
+  if (change === undefined || !replaces) return { name, change, needsCertificate };
+  return {
+    name,
+    change: { ...change, kind: "replace", steps: [deleteUser(name), ...change.steps] },
+    needsCertificate,
+  };
+}
+
+export const isAny = ({ isRoot, permissions }: ClientAccess): boolean => isRoot || permissions.length > 0;
+
 /** Whether a change takes access away, or gives back what an administrator has taken away. */
-export const needsConsent = (change: ClientChange): boolean =>
-  ["delete", "forget", "recreate"].includes(change.kind) ||
-  change.lost.isRoot ||
-  change.lost.permissions.length > 0;
+export const needsConsent = ({ kind, lost, steps }: ClientChange): boolean =>
+  ["delete", "forget", "recreate"].includes(kind) ||
+  isAny(lost) ||
+  steps.some((step) => step.kind === "password");
 
 /** Whether a client may have a watch on keys that it can no longer read after a change. */
 export const endsReading = ({ wanted, lost }: ClientChange): boolean =>
   wanted === undefined || lost.permissions.some(({ canRead }) => canRead);
 
-function withoutUser(state: ClientsState, name: string): ClientsState {
+function withoutUser(state: Found, name: string): Found {
   return { ...state, users: new Map([...state.users].filter(([user]) => user !== name)) };
 }
 
@@ -131,51 +162,65 @@ function bridgesOf(name: string, { roles }: ClientsState): string[] {
 }
 
 /** Returns why a client's user has the wrong kind of login. etcd can neither add nor remove a password. */
-function misfit({ name, passwordFile }: WantedClient, state: ClientsState): Diagnostic | undefined {
+function misfit(
+  { name, passwordFile, lacksCertificate }: WantedClient,
+  state: ClientsState,
+): Diagnostic | undefined {
   const login = state.users.has(name) ? state.logins?.get(name) : undefined;
   if (login === undefined || (login === "no-password") === (passwordFile === undefined)) return undefined;
 
-  const message =
+  const [message, edit] =
     passwordFile === undefined
-      ? "its user has a password, and etcd cannot remove it"
-      : "its user has no password, and etcd cannot add one";
-  // Changing `password` would not help, because the certificate already fits the entry.
-  return { message, remedy: "declare the client under a new name" };
+      ? ["its user has a password, and etcd cannot remove it", "set"]
+      : ["its user has no password, and etcd cannot add one", "remove"];
+  // An existing certificate fits the entry as it is, so a change of `password` would be refused too.
+  const alternative = lacksCertificate === true ? `, or ${edit} password: true` : "";
+  return { message, remedy: `declare the client under a new name${alternative}` };
 }
 
-function passwordProblem(wanted: WantedClient, state: ClientsState): Diagnostic | undefined {
-  const { name, passwordFile, password } = wanted;
+function passwordProblem(wanted: WantedClient, state: Found): Diagnostic | undefined {
+  const { name, passwordFile, password, getsPassword = false } = wanted;
   if (passwordFile === undefined) return undefined;
-  const remedy = `copy the client's password to that file, e.g. from the machine that created its certificate, or declare the client under a new name; then run ${quotedCommand("up")}`;
+  const up = quotedCommand("up");
+  const remedy = `copy the client's password to that file, e.g. from the machine that created its certificate, or declare the client under a new name; then run ${up}`;
+  const exists = state.users.has(name);
 
   if (password === undefined) {
-    const isNeeded = !state.users.has(name) || setsPassword(name, state);
+    // Without authentication, any client could have set the password, so it must not go untested.
+    const isNeeded = exists ? !state.isAuthEnabled : !getsPassword;
     return isNeeded ? { message: `${passwordFile} not found, but its user needs it`, remedy } : undefined;
   }
-  if (!state.isAuthEnabled || !state.users.has(name) || state.logins?.get(name) !== "rejected") {
-    return undefined;
+  if ((!exists || setsPassword(name, state)) && Buffer.byteLength(password) > MAX_PASSWORD_BYTES) {
+    return {
+      message: `the password in ${passwordFile} is longer than etcd's limit of ${MAX_PASSWORD_BYTES} bytes`,
+      remedy: `put a shorter one in that file, and run ${up}`,
+    };
   }
-  return { message: `the password in ${passwordFile} does not log in`, remedy };
+
+  const isRejected = exists && state.isAuthEnabled && state.logins?.get(name) === "rejected";
+  return isRejected ? { message: `the password in ${passwordFile} does not log in`, remedy } : undefined;
 }
 
-/** Whether a user has a password that any client could have set, and that no login can test. */
-const setsPassword = (name: string, { isAuthEnabled, users, logins }: ClientsState): boolean =>
-  !isAuthEnabled && users.has(name) && logins?.get(name) === "rejected";
+/**
+ * Whether a user gets the password from its file, because any client could have set the present one, and no login can
+ * test it. A user that is already declared keeps its password, which the check tests once authentication is on.
+ */
+function setsPassword(name: string, { isAuthEnabled, isNew, users, roles, logins }: Found): boolean {
+  const hasUntestedPassword = !isAuthEnabled && users.has(name) && logins?.get(name) === "rejected";
+  return hasUntestedPassword && (isNew || !roles.has(roleOfClient(name)));
+}
 
-function changeOf(wanted: WantedClient, state: ClientsState): ClientChange | undefined {
+function changeOf(wanted: WantedClient, state: Found): ClientChange | undefined {
   const { name } = wanted;
   const steps = stepsFor(wanted, state).filter(({ isNeeded }) => isNeeded);
   if (steps.length === 0) return undefined;
 
+  const kind = kindOf(name, state);
   const held = accessOf(state.users.get(name));
-  return {
-    name,
-    kind: kindOf(name, state),
-    wanted,
-    gained: difference(wanted, held),
-    lost: difference(held, wanted),
-    steps,
-  };
+  // A deleted user's watches still have the access of its role.
+  const former =
+    kind === "recreate" ? accessOf({ name, roles: [state.roles.get(roleOfClient(name))!] }) : held;
+  return { name, kind, wanted, gained: difference(wanted, held), lost: difference(former, wanted), steps };
 }
 
 function kindOf(name: string, { users, roles }: ClientsState): ClientChange["kind"] {
@@ -197,7 +242,7 @@ const difference = (access: ClientAccess, other: ClientAccess): ClientAccess => 
   permissions: beyond(access.permissions, other.permissions),
 });
 
-function stepsFor(wanted: WantedClient, state: ClientsState): AccessStep[] {
+function stepsFor(wanted: WantedClient, state: Found): AccessStep[] {
   const { name, password } = wanted;
   const role = roleOfClient(name);
   const user = state.users.get(name);

@@ -2,7 +2,7 @@
 import type { Cluster } from "../cluster/cluster";
 import { CdktfEtcdError, type Changed } from "../common/errors";
 import type { Progress } from "../common/print";
-import { ensureCertificates, ensureClientCertificates } from "../project/certificates";
+import { ensureCertificates } from "../project/certificates";
 
 /**
  * Callback through which a command records that it is modifying the certificates or the cluster. If the command then
@@ -38,15 +38,12 @@ export async function trackChanges<T>(command: (onChange: OnChange) => Promise<T
  */
 export async function issueCertificates(
   cluster: Cluster,
-  options: { readonly dryRun: boolean; readonly appliesClients?: boolean },
+  options: { readonly dryRun: boolean },
   progress: Progress,
   onChange: OnChange,
 ): Promise<readonly string[]> {
   const withdraw = onChange("certificates");
-  const issued = [...(await ensureCertificates(cluster, options, progress))];
-  if (options.appliesClients === true) {
-    issued.push(...(await ensureClientCertificates(cluster, options, progress)));
-  }
+  const issued = await ensureCertificates(cluster, options, progress);
   if (options.dryRun || issued.length === 0) withdraw();
   return issued;
 }

@@ -8,6 +8,7 @@ import type { Progress } from "../common/print";
 import { DAY_MS, humanizeDuration } from "../common/time";
 import { pkiAdvice } from "../pki/advice";
 import type { PkiChange } from "../pki/issue";
+import { lacksCaKey } from "./clients";
 import { loadCluster, type DefinitionOptions } from "./definition-file";
 import { otherClustersHint } from "./not-deployed";
 
@@ -56,29 +57,26 @@ export async function ensureCertificates(
  * Creates the missing certificates of `clients`, with their passwords. A failure is only a warning: it must not block a
  * repair, and the files of an application need not be on every machine that deploys.
  *
- * @returns the paths of the new certificates; in a dry run, of those that would be created
+ * @param options.names the clients to create them for. @default - all
  */
 export async function ensureClientCertificates(
   cluster: Cluster,
-  { dryRun = false }: { readonly dryRun?: boolean | undefined },
+  { dryRun = false, names }: { readonly dryRun?: boolean; readonly names?: readonly string[] },
   { signal, onLine }: Progress,
-): Promise<readonly string[]> {
-  if (cluster.clients === undefined) return [];
+): Promise<void> {
+  if (cluster.clients === undefined || names?.length === 0) return;
   const { missingClientLeaves } = await import("../pki/inventory.js");
   const { issueLeaves } = await import("../pki/issue.js");
   const { planPki } = await import("../pki/plan.js");
 
   const pki = planPki(cluster);
-  const leaves = missingClientLeaves(pki);
-  if (leaves.length === 0) return [];
+  const leaves = missingClientLeaves(pki).filter(({ owner }) => names?.includes(owner) ?? true);
+  if (leaves.length === 0) return;
 
   const count = counted(leaves.length, "client certificate");
-  const warn = (reason: string): string[] => {
+  const warn = (reason: string): void =>
     onLine(`warning: cannot create ${count}: ${reason}\n  ${pki.advice.init} on a machine with the CA keys`);
-    return [];
-  };
-  const { certFile, keyFile } = pki.layout.clientCa;
-  if (existsSync(certFile) && !existsSync(keyFile)) return warn(`${keyFile} not found`);
+  if (lacksCaKey(pki.layout)) return warn(`${pki.layout.clientCa.keyFile} not found`);
 
   try {
     if (!dryRun) await issueLeaves(pki, leaves, { signal });
@@ -87,7 +85,6 @@ export async function ensureClientCertificates(
     return warn(error.message);
   }
   onLine(`${dryRun ? "would create" : "created"} ${count} in ${pki.layout.folder}/clients`);
-  return leaves.map((leaf) => leaf.certFile);
 }
 
 /** Whether this is an AWS cluster whose CA certificates are in `pki/` without their private keys, as in CI. */

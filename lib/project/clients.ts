@@ -17,10 +17,11 @@ import { readPassword } from "./credentials";
  * Returns the clients that a definition declares. A problem with a client's files does not throw, because it must not
  * block anything else.
  *
- * @param isDryRun whether to pretend that each missing certificate was created, with its password
+ * @param isPreview whether the caller has yet to create the missing certificates, with their passwords
  */
-export function wantedClients(cluster: Cluster, isDryRun = false): WantedClient[] {
+export function wantedClients(cluster: Cluster, isPreview = false): WantedClient[] {
   const layout = pkiLayout(cluster);
+  const canIssue = isPreview && !lacksCaKey(layout);
   return Object.entries(cluster.clients ?? {}).map(([name, entry]) => {
     const { root = false, password = false } = entry;
     const client = {
@@ -28,11 +29,16 @@ export function wantedClients(cluster: Cluster, isDryRun = false): WantedClient[
       isRoot: root,
       permissions: root ? [ALL_KEYS] : permissionsOf(entry),
       passwordFile: password ? layout.passwordFile(name) : undefined,
+      lacksCertificate: !existsSync(layout.client(name).certFile),
       problem: certificateProblem(name, password, layout),
     };
-    return password ? { ...client, ...passwordOf(name, layout, isDryRun) } : client;
+    return password ? { ...client, ...passwordOf(name, layout, canIssue) } : client;
   });
 }
+
+/** Whether the client CA exists, but its key is on a different machine. */
+export const lacksCaKey = ({ clientCa }: PkiLayout): boolean =>
+  existsSync(clientCa.certFile) && !existsSync(clientCa.keyFile);
 
 function permissionsOf({ read = [], readWrite = [] }: ClientDefinition): Permission[] {
   const writable = new Set(readWrite.map(parsePrefix));
@@ -70,13 +76,12 @@ function certificateProblem(name: string, hasPassword: boolean, layout: PkiLayou
 function passwordOf(
   name: string,
   layout: PkiLayout,
-  isDryRun: boolean,
-): Pick<WantedClient, "password" | "problem"> {
+  canIssue: boolean,
+): Pick<WantedClient, "password" | "getsPassword" | "problem"> {
   const file = layout.passwordFile(name);
   if (!existsSync(file)) {
     const { certFile, keyFile } = layout.client(name);
-    // Like a new random password, an empty one is not that of an existing user.
-    return isDryRun && !existsSync(certFile) && !existsSync(keyFile) ? { password: "" } : {};
+    return { getsPassword: canIssue && !existsSync(certFile) && !existsSync(keyFile) };
   }
 
   try {

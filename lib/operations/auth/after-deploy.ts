@@ -6,12 +6,11 @@ import { ExternalError } from "../../common/errors";
 import type { Progress } from "../../common/print";
 import { clientOptions } from "../../connection/connect";
 import { deployedOutputs } from "../../connection/deployed";
-import { ensureClientCertificates } from "../../project/certificates";
 import { definitionFile, definitionOf } from "../../project/definition-file";
 import type { Io } from "../../project/io";
 import { CLIENTS_VARIABLE } from "../../terraform/deploy-variables";
 import { runChecks, withConnection, type VerifyClusterOptions, type VerifyProgress } from "../verify";
-import { enableUnasked, wouldLockOut } from "./authentication";
+import { enableUnasked } from "./authentication";
 import { applyClients, reviewChanges } from "./clients";
 
 export interface AfterDeploy {
@@ -50,8 +49,6 @@ export async function enableAfterDeploy(
   if (cluster?.auth !== true) return { isAuthPending: false, waitMs: options.waitMs };
 
   const appliesClients = options.appliesClients === true && cluster.clients !== undefined;
-  // `up` has already created them.
-  if (appliesClients && io.ask === undefined) await ensureClientCertificates(cluster, {}, io);
 
   return withConnection(options, io, async (connection, outputs) => {
     const { verdict, endpoints } = await runChecks(
@@ -70,9 +67,7 @@ export async function enableAfterDeploy(
       const clientProblems = appliesClients
         ? await applyClients(client, cluster, { isNew, review }, io)
         : undefined;
-      if (!wouldLockOut(clientProblems, isNew)) {
-        await enableUnasked(client, cluster, { isNew, appliesClients }, io);
-      }
+      await enableUnasked(client, cluster, { isNew, appliesClients, clientProblems }, io);
 
       const isGone = await settle(deleteNeedlessMark(client, settings, io));
       return { isAuthPending: false, clientProblems, hasOpenWatches: !isGone.ok || !isGone.value, waitMs };

@@ -37,10 +37,6 @@ export const lockedOut = (
 export const lockoutWarning = (leaves: readonly LeafPlan[]): string =>
   `warning: applications that cannot log in will be locked out: ${joinAnd(leaves.map(({ owner }) => owner))}`;
 
-/** Whether authentication has to stay as it is, because a declared client of an existing cluster has no proper user. */
-export const wouldLockOut = (problems: readonly ClientProblem[] | undefined, isNew: boolean): boolean =>
-  !isNew && (problems ?? []).length > 0;
-
 export interface AuthPlan {
   readonly member: MemberClient;
   /** Our users that need a change. */
@@ -57,6 +53,8 @@ export interface AuthRequest {
   readonly isNew: boolean;
   /** Whether this run applies `clients` first, so that their users need no review. @default false */
   readonly appliesClients?: boolean | undefined;
+  /** The clients that this run could not repair. They keep authentication off in an existing cluster. @default [] */
+  readonly clientProblems?: readonly ClientProblem[] | undefined;
   /** Checks the latest plan before it is applied, and throws to stop it. */
   readonly review: (plan: AuthPlan) => Promise<void> | void;
   /** The finder of an earlier plan, which saves a second download of the database. @default - a new one */
@@ -72,11 +70,13 @@ export interface AuthRequest {
 export async function planAuth(
   client: ClusterClient,
   cluster: Cluster,
-  { isNew, appliesClients, passwords }: Omit<AuthRequest, "review"> & { readonly passwords: PasswordFinder },
+  request: Omit<AuthRequest, "review"> & { readonly passwords: PasswordFinder },
   progress: Progress,
 ): Promise<AuthPlan> {
+  const { isNew, appliesClients, clientProblems = [], passwords } = request;
   const { member, value: names } = await client.hedged(readNames, progress);
-  const switches = names.isAuthEnabled !== cluster.auth;
+  const wouldLockOut = !isNew && clientProblems.length > 0;
+  const switches = names.isAuthEnabled !== cluster.auth && !wouldLockOut;
   const enables = switches && cluster.auth === true;
 
   const managed = managedUsers(cluster);
@@ -172,10 +172,10 @@ export function applyAuth(
   request: AuthRequest,
   progress: Progress,
 ): Promise<boolean> {
-  const { isNew, appliesClients, review, passwords = new PasswordFinder(progress) } = request;
+  const { review, passwords = new PasswordFinder(progress) } = request;
   const verb = cluster.auth === true ? "enable" : "disable";
   return untilAccepted({ purpose: `${verb} authentication` }, progress.signal, async () => {
-    const plan = await planAuth(client, cluster, { isNew, appliesClients, passwords }, progress);
+    const plan = await planAuth(client, cluster, { ...request, passwords }, progress);
     await review(plan);
 
     const { member, administrators, switches } = plan;
@@ -204,7 +204,7 @@ export function applyAuth(
 export async function enableUnasked(
   client: ClusterClient,
   cluster: Cluster,
-  request: Pick<AuthRequest, "isNew" | "appliesClients">,
+  request: Omit<AuthRequest, "review">,
   progress: Progress,
 ): Promise<boolean> {
   const { value: isEnabled } = await untilAccepted({ purpose: "read the users" }, progress.signal, () =>

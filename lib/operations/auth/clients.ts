@@ -17,6 +17,7 @@ import type { Cluster } from "../../cluster/cluster";
 import { TRAITS } from "../../cluster/traits";
 import { counted } from "../../common/messages";
 import type { Progress } from "../../common/print";
+import { ensureClientCertificates } from "../../project/certificates";
 import { wantedClients } from "../../project/clients";
 import { applyQuestion, type Io } from "../../project/io";
 import { PasswordFinder } from "./passwords";
@@ -24,13 +25,14 @@ import { PasswordFinder } from "./passwords";
 export interface ClientsRequest {
   /** Whether this run has created the cluster. */
   readonly isNew: boolean;
-  /** Whether the plan is only shown. @default false */
-  readonly isDryRun?: boolean;
+  /** Whether the plan may count on the passwords that come with new certificates. @default false */
+  readonly isPreview?: boolean;
   /** The finder of an earlier plan, which saves a second download of the database. @default - a new one */
   readonly passwords?: PasswordFinder;
 }
 
 export interface ClientsPlan extends ClientComparison {
+  readonly isAuthEnabled: boolean;
   /** Whether `up` and `roll` ask before a change. */
   readonly asksBefore: (change: ClientChange) => boolean;
 }
@@ -49,30 +51,35 @@ export async function planClients(
   request: ClientsRequest,
   progress: Progress,
 ): Promise<ClientsPlan & { readonly member: MemberClient }> {
-  const { isNew, isDryRun, passwords = new PasswordFinder(progress) } = request;
-  const wanted = wantedClients(cluster, isDryRun);
+  const { isNew, isPreview, passwords = new PasswordFinder(progress) } = request;
+  const wanted = wantedClients(cluster, isPreview);
   // Many users take so long to read that a hedged request would reach every member.
   const { member } = await client.hedged(isAuthEnabled, progress);
 
   const found = await readClients(member);
   const options = { ours: managedUsers(cluster), isNew };
-  const asksBefore = consentRule(cluster, found, isNew);
+  const common = {
+    member,
+    isAuthEnabled: found.isAuthEnabled,
+    asksBefore: consentRule(cluster, found, isNew),
+  };
   if (!found.isAuthEnabled) {
     const state = await withStoredPasswords(member, found, wanted, passwords);
-    return { member, asksBefore, ...compareClients(wanted, state, options) };
+    return { ...common, ...compareClients(wanted, state, options) };
   }
 
-  // Each login is one more request. For a client that has neither a password nor a change, the check sends it.
-  const changed = new Set(compareClients(wanted, found, options).changes.map(({ name }) => name));
-  const tested = wanted.filter(({ name, passwordFile }) => changed.has(name) || passwordFile !== undefined);
-  return { member, asksBefore, ...compareClients(wanted, await withLogins(member, found, tested), options) };
+  // A login takes 80 ms, so the others are left to the check.
+  const { changes, needCertificates } = compareClients(wanted, found, options);
+  const affected = new Set([...changes.map(({ name }) => name), ...needCertificates]);
+  const tested = wanted.filter(({ name }) => affected.has(name));
+  return { ...common, ...compareClients(wanted, await withLogins(member, found, tested), options) };
 }
 
 /** Returns the plan for a cluster that does not exist yet. */
-export function planFirstClients(cluster: Cluster, isDryRun: boolean): ClientsPlan {
+export function planFirstClients(cluster: Cluster): ClientsPlan {
   const empty = { isAuthEnabled: false, users: new Map(), roles: new Map() };
-  const comparison = compareClients(wantedClients(cluster, isDryRun), empty, { ours: [] });
-  return { ...comparison, asksBefore: consentRule(cluster, empty, true) };
+  const comparison = compareClients(wantedClients(cluster, true), empty, { ours: [] });
+  return { ...comparison, isAuthEnabled: false, asksBefore: consentRule(cluster, empty, true) };
 }
 
 function consentRule(
@@ -98,21 +105,32 @@ async function withStoredPasswords(
 }
 
 /**
- * Gives each declared user exactly its access, and deletes the users of deleted entries. Leaves out the clients that
- * have a problem. Safe to repeat after an interruption.
+ * Gives each declared client its certificate and exactly its access, and deletes the users of deleted entries. A client
+ * that has a problem gains nothing. Safe to repeat after an interruption.
  *
  * @returns the problems
  * @throws {ExternalError} if the members reject a request
  */
-export function applyClients(
+export async function applyClients(
   client: ClusterClient,
   cluster: Cluster,
   request: ClientsRequest & { readonly review: Review },
   progress: Progress,
 ): Promise<readonly ClientProblem[]> {
-  const { review, passwords = new PasswordFinder(progress) } = request;
+  const { isNew, review, passwords = new PasswordFinder(progress) } = request;
+  const planFor = (isPreview: boolean) =>
+    planClients(client, cluster, { isNew, isPreview, passwords }, progress);
+  // No user of a new cluster has a password that counts.
+  if (isNew) await ensureClientCertificates(cluster, {}, progress);
+
   return untilAccepted({ purpose: "update the users of the clients" }, progress.signal, async () => {
-    const plan = await planClients(client, cluster, { ...request, passwords }, progress);
+    let plan = await planFor(!isNew);
+    if (!isNew && plan.needCertificates.length > 0) {
+      await review(plan);
+      await ensureClientCertificates(cluster, { names: plan.needCertificates }, progress);
+      plan = await planFor(false);
+    }
+
     const { member, changes, problems } = plan;
     if (changes.length === 0) return problems;
 

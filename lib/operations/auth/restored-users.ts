@@ -13,7 +13,6 @@ import { AS_OPERATOR, commandFor, quotedCommand } from "../../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
 import { joinAnd, quoteForShell } from "../../common/messages";
 import type { LeafPlan } from "../../pki/plan";
-import { ensureClientCertificates } from "../../project/certificates";
 import { ignoreOwnError } from "../../project/definition-file";
 import { applyAuth, lockedOut, lockoutWarning, type AuthRequest } from "./authentication";
 import { applyClients, reviewChanges } from "./clients";
@@ -172,7 +171,6 @@ async function applyToRestored(
     if (!appliesClients) return;
 
     const { signal, onLine } = context;
-    await ensureClientCertificates(cluster, {}, context);
     const request = { isNew: false, review: reviewChanges(cluster, { signal, onLine }) };
     await context.withClient((client) => applyClients(client, cluster, request, context));
   } catch (cause) {

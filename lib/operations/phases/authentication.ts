@@ -4,13 +4,17 @@ import { settle, type ClusterClient } from "../../client";
 import { applyQuestion } from "../../project/io";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
-import { applyAuth, enableUnasked, planAuth, wouldLockOut, type AuthPlan } from "../auth/authentication";
+import { applyAuth, enableUnasked, planAuth, type AuthPlan, type AuthRequest } from "../auth/authentication";
 import { PasswordFinder } from "../auth/passwords";
 import type { ChangeContext, CheckedSurvey, Phase, PhaseWork } from "./phase";
 
 const NEW_CLUSTER_NOTE = "enable authentication when the members have started";
 const DEPLOY_NOTE = "enable authentication at the end, if it is off";
 const LATER_NOTE = "check authentication at the end, because the users cannot be read yet";
+
+/** What the previous phase does about `clients`. */
+type AppliedClients = Pick<AuthRequest, "appliesClients" | "clientProblems">;
+type Request = AppliedClients & { readonly passwords: PasswordFinder };
 
 /** Phase of `up` and `roll` that enables or disables etcd authentication, according to `auth` in the definition. */
 export const authentication: Phase = async (survey, context, earlier) => {
@@ -26,35 +30,35 @@ export const authentication: Phase = async (survey, context, earlier) => {
   }
 
   const withQuorum =
-    (apply: (client: ClusterClient) => Promise<boolean>): PhaseWork["run"] =>
+    (apply: (client: ClusterClient, clients: AppliedClients) => Promise<boolean>): PhaseWork["run"] =>
     async (state) => {
       const { hasQuorum, listed } = state.clusterState;
-      if (wouldLockOut(state.outcome.clientProblems, isNew)) return;
-      if (hasQuorum) state.hasSwitchedAuth = await machines.etcd.withClient(votersOf(listed), apply);
+      const { appliesClients, clientProblems } = state.outcome;
+      const use = (client: ClusterClient) => apply(client, { appliesClients, clientProblems });
+      if (hasQuorum) state.hasSwitchedAuth = await machines.etcd.withClient(votersOf(listed), use);
       else state.outcome.pendingAuth = { isNew };
     };
-
-  if (earlier.some(({ clientProblems }) => wouldLockOut(clientProblems, isNew))) return NO_WORK;
 
   // Under `cdktf deploy`, there is no terminal for a question. Turning authentication off always needs one.
   if (isNew || isRunByTerraform()) {
     if (!cluster.auth) return NO_WORK;
-    const run = withQuorum((client) =>
-      enableUnasked(client, cluster, { isNew, appliesClients: options.appliesClients }, io),
-    );
+    const run = withQuorum((client, clients) => enableUnasked(client, cluster, { isNew, ...clients }, io));
     return { ...NO_WORK, notes: isNew ? notes : [DEPLOY_NOTE], enablesAuth: isNew, run };
   }
 
   const passwords = new PasswordFinder(io);
-  const plan = clusterState.hasQuorum
-    ? await tryToPlan(machines, clusterState, passwords, context)
-    : undefined;
+  const planned = {
+    appliesClients: options.appliesClients,
+    clientProblems: earlier.flatMap(({ clientProblems = [] }) => clientProblems),
+    passwords,
+  };
+  const plan = clusterState.hasQuorum ? await tryToPlan(machines, clusterState, planned, context) : undefined;
   // Members that do not respond must not prevent the steps that repair them.
   if (plan === undefined) {
     return {
       ...NO_WORK,
       notes: [LATER_NOTE],
-      run: withQuorum((client) => applyAsShown([], client, passwords, context)),
+      run: withQuorum((client, clients) => applyAsShown([], client, { ...clients, passwords }, context)),
     };
   }
 
@@ -65,7 +69,8 @@ export const authentication: Phase = async (survey, context, earlier) => {
     needsConsent: plan.concerns.length > 0,
     enablesAuth: plan.switches && cluster.auth,
     run: withQuorum(
-      async (client) => summary.length > 0 && applyAsShown(summary, client, passwords, context),
+      async (client, clients) =>
+        summary.length > 0 && applyAsShown(summary, client, { ...clients, passwords }, context),
     ),
   };
 };
@@ -77,12 +82,13 @@ export const createsCluster = ({ clusterState }: CheckedSurvey, { deployment }: 
 async function tryToPlan(
   { etcd }: Machines,
   { listed }: ClusterState,
-  passwords: PasswordFinder,
-  { cluster, options: { appliesClients }, io }: ChangeContext,
+  request: Request,
+  { cluster, io }: ChangeContext,
 ): Promise<AuthPlan | undefined> {
-  const request = { isNew: false, appliesClients, passwords };
   const plan = await settle(
-    etcd.withClient(votersOf(listed), (client) => planAuth(client, cluster, request, io)),
+    etcd.withClient(votersOf(listed), (client) =>
+      planAuth(client, cluster, { ...request, isNew: false }, io),
+    ),
   );
   return plan.ok ? plan.value : undefined;
 }
@@ -95,8 +101,8 @@ async function tryToPlan(
 function applyAsShown(
   agreed: readonly string[],
   client: ClusterClient,
-  passwords: PasswordFinder,
-  { cluster, options: { appliesClients }, io }: ChangeContext,
+  request: Request,
+  { cluster, io }: ChangeContext,
 ): Promise<boolean> {
   let shown = agreed;
   const review = async ({ summary, concerns }: AuthPlan): Promise<void> => {
@@ -105,5 +111,5 @@ function applyAsShown(
     await io.ask(applyQuestion(cluster));
     shown = concerns;
   };
-  return applyAuth(client, cluster, { isNew: false, appliesClients, review, passwords }, io);
+  return applyAuth(client, cluster, { ...request, isNew: false, review }, io);
 }

@@ -2,6 +2,7 @@ import { describeChange, describeProblem } from "../../access/client-words";
 import { endsReading } from "../../access/compare-clients";
 import { votersOf } from "../../changes/cluster-state";
 import { settle } from "../../client";
+import { ensureClientCertificates } from "../../project/certificates";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
 import {
@@ -28,9 +29,10 @@ export const clients: Phase = async (survey, context, earlier) => {
 
   const isNew = createsCluster(survey, context);
   const passwords = new PasswordFinder(io);
-  const plan = isNew
-    ? planFirstClients(cluster, options.dryRun)
-    : await tryToPlan(survey, passwords, context);
+  const plan = isNew ? planFirstClients(cluster) : await tryToPlan(survey, passwords, context);
+  const names = plan?.needCertificates ?? [];
+  // Like those of its members, the certificates of a new cluster exist before it starts.
+  if (isNew || options.dryRun) await ensureClientCertificates(cluster, { dryRun: options.dryRun, names }, io);
   const lines = plan?.changes.map(describeChange) ?? [];
 
   const isApproved = isRunByTerraform();
@@ -43,9 +45,8 @@ export const clients: Phase = async (survey, context, earlier) => {
   const run = async (state: RunState): Promise<void> => {
     state.outcome.appliesClients = true;
     state.outcome.clientProblems = plan?.problems;
-    if (isNew || plan?.changes.length !== 0) {
-      await apply(survey, state, { isNew, passwords, review }, context);
-    }
+    if (!isNew && plan?.changes.length === 0) await ensureClientCertificates(cluster, { names }, io);
+    else await apply(survey, state, { isNew, passwords, review }, context);
   };
   return { ...describe(plan, isNew), needsConsent: asks && !asksLater, run };
 };
@@ -54,7 +55,7 @@ function describe(plan: ClientsPlan | undefined, isNew: boolean): PhaseWork {
   if (plan === undefined) return { ...NO_WORK, notes: [LATER_NOTE] };
 
   const { changes, problems } = plan;
-  const notes = problems.map((problem) => `${describeProblem(problem)}; it stays as it is`);
+  const notes = problems.map((problem) => `${describeProblem(problem)}; it gets no new access`);
   const lines = changes.map(describeChange);
   // Like the members of a new cluster, its clients are not a change to agree to.
   if (isNew) return { ...NO_WORK, notes: [...lines, ...notes], clientProblems: problems };
@@ -71,11 +72,11 @@ function describe(plan: ClientsPlan | undefined, isNew: boolean): PhaseWork {
 async function tryToPlan(
   { machines, clusterState }: CheckedSurvey,
   passwords: PasswordFinder,
-  { cluster, options, io }: ChangeContext,
+  { cluster, io }: ChangeContext,
 ): Promise<ClientsPlan | undefined> {
   if (machines === undefined || !clusterState.hasQuorum) return undefined;
 
-  const request = { isNew: false, isDryRun: options.dryRun, passwords };
+  const request = { isNew: false, isPreview: true, passwords };
   const plan = await settle(
     machines.etcd.withClient(votersOf(clusterState.listed), (client) =>
       planClients(client, cluster, request, io),
@@ -96,7 +97,7 @@ async function apply(
 
   const reviewAndNote: Review = async (plan) => {
     await review(plan);
-    state.hasEndedReading ||= plan.changes.some(endsReading);
+    state.hasEndedReading ||= plan.isAuthEnabled && plan.changes.some(endsReading);
   };
   state.outcome.clientProblems = await machines.etcd.withClient(votersOf(listed), (client) =>
     applyClients(client, cluster, { isNew, passwords, review: reviewAndNote }, io),

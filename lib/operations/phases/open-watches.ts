@@ -98,12 +98,16 @@ async function endWatches(
   const { machines } = survey;
   const mark = await markIn(state.clusterState, machines);
   // A run with an unreachable or blocked member fails at its end, and may have left out steps.
-  if (mark === undefined || !canChangeAll(state.clusterState)) return;
+  if (!canChangeAll(state.clusterState)) return;
+  // A full database does not accept the mark, but this run knows what it has done.
+  if (mark === undefined && state.hasEndedReading !== true) return;
 
   const now = await machines.observe();
   if (!now.hasQuorum) return;
 
-  const suspects = votersOf(now.listed).filter(({ name }) => isSuspect(name, mark, planned, state));
+  const suspects = votersOf(now.listed).filter(
+    ({ name }) => mark === undefined || isSuspect(name, mark, planned, state),
+  );
   const names = await machines.etcd.membersWithWatches(suspects);
   if (names.length > 0) {
     if (context.options.endsWatches !== true) return;
@@ -117,6 +121,7 @@ async function endWatches(
     await restart(names, survey, state, context);
   }
 
+  if (mark === undefined) return;
   try {
     await machines.etcd.deleteWatchMark(votersOf(now.listed), mark);
   } catch (error) {

@@ -1,5 +1,5 @@
 import { isAuthEnabled } from "../../access/users";
-import { clientDifferences } from "../../changes/client-users";
+import { compareForDeploy } from "../../changes/client-users";
 import {
   ClusterClient,
   settle,
@@ -103,7 +103,7 @@ export class AwsAccess {
     const endpoints = this.outputs.members.map(({ endpoint }) => endpoint);
     const confirm = async (client: ClusterClient): Promise<boolean> => {
       const { member, value: isEnabled } = await client.hedged(isAuthEnabled, { signal });
-      return isEnabled && (await clientDifferences(member, cluster)).length === 0;
+      return isEnabled && !(await compareForDeploy(member, cluster)).differs;
     };
     const answer = await ClusterClient.with(
       { endpoints, tls, connectTo, callTimeoutMs: defaultCallTimeoutMs },

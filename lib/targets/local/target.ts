@@ -1,19 +1,20 @@
 import type { App, TerraformStack } from "cdktf";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
+import { summarizeConsent } from "../../access/client-words";
+import type { ClientChange } from "../../access/compare-clients";
 import { isAuthEnabled } from "../../access/users";
 import { readWatchMark } from "../../access/watch-mark";
 import type { BackupStore } from "../../backups/backup";
 import { refuseEmptyCluster } from "../../backups/empty-cluster";
 import type { EtcdTools } from "../../binaries/tools";
-import { clientDifferences } from "../../changes/client-users";
+import { compareForDeploy } from "../../changes/client-users";
 import { votersOf } from "../../changes/cluster-state";
 import { planSteps } from "../../changes/compare";
 import { settle } from "../../client";
 import { stateFileName, type LocalCluster } from "../../cluster/cluster";
 import { DEFAULT_RELEASE } from "../../cluster/etcd-release";
 import { CdktfEtcdError } from "../../common/errors";
-import { joinAnd } from "../../common/messages";
 import { protectFolder } from "../../common/private-folder";
 import { stateDirOf } from "../../project/folders";
 import type { Io } from "../../project/io";
@@ -105,16 +106,16 @@ export class LocalTarget implements DeploymentTarget {
   private async trigger(): Promise<string> {
     const { cluster, stateDir } = this;
     const last = readLocalRecord(stateDir)?.trigger;
-    const { hasWork, recreated = [] } = last === undefined ? { hasWork: true } : await this.findWork();
+    const { hasWork, changes = [] } = last === undefined ? { hasWork: true } : await this.findWork();
     if (last !== undefined && !hasWork) return last;
 
     const stamp = existsSync(stateFileName(cluster)) ? new Date().toISOString() : "first deploy";
-    // The entries of these clients are unchanged, so nothing else in the plan would name them.
-    return recreated.length === 0 ? stamp : `${stamp}: recreate the deleted user of ${joinAnd(recreated)}`;
+    // The plan compares the entries with Terraform's state, which knows nothing of `up`, or of changes by hand.
+    return [stamp, ...summarizeConsent(changes)].join("; ");
   }
 
-  /** Returns whether `up` has something to do, and the names of the clients whose users it would recreate. */
-  private async findWork(): Promise<{ hasWork: boolean; recreated?: string[] }> {
+  /** Returns whether `up` has something to do, and what it would do to the clients. */
+  private async findWork(): Promise<{ hasWork: boolean; changes?: readonly ClientChange[] }> {
     const { cluster, stateDir } = this;
     const { signal } = new AbortController();
     try {
@@ -128,11 +129,11 @@ export class LocalTarget implements DeploymentTarget {
         const { member, value: isEnabled } = await client.hedged(isAuthEnabled);
         if (!isEnabled) return { hasWork: hasSteps || cluster.auth === true };
 
-        const differences = await clientDifferences(member, cluster);
+        const { differs, changes } = await compareForDeploy(member, cluster);
         const mark = await settle(readWatchMark(member));
         return {
-          hasWork: hasSteps || differences.length > 0 || (mark.ok && mark.value !== undefined),
-          recreated: differences.flatMap((one) => ("kind" in one && one.kind === "recreate" ? one.name : [])),
+          hasWork: hasSteps || differs || (mark.ok && mark.value !== undefined),
+          changes,
         };
       });
     } catch (error) {

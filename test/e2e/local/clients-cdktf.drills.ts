@@ -63,7 +63,7 @@ describe("clients with cdktf deploy", { timeout: SLOW_MS }, () => {
     await succeeds(project.etcdctl(["role", "grant-permission", "cdktf-etcd:shop", "write", "/other/a"]));
     await succeeds(project.etcdctl(["user", "delete", "search"]));
     expect(await deploy()).toMatch(
-      /~ trigger .*recreate the deleted user of search"[^]*client search: recreate its user/,
+      /~ trigger .*recreate the deleted user of search; take access from shop"[^]*client search: recreate its user/,
     );
     expect([await canWrite("search", "/search/a"), await canWrite("shop", "/other/a")]).toEqual([
       true,

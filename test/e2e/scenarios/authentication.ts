@@ -97,7 +97,7 @@ const BY_DEFAULT: readonly Scenario[] = [
   {
     title:
       "auth not set: up asks in an open cluster only for a user, or an application that would be locked out",
-    on: { local: "integration", ssh: ["one member", 7] },
+    on: { local: "drills", ssh: ["one member", 7] },
     from: { members: ["a"], auth: false },
     async run(bed) {
       // An earlier row may have left applications.

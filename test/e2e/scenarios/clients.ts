@@ -1,5 +1,5 @@
 /** The rows of the table for the key `clients`. */
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
 import { parse } from "yaml";
@@ -158,6 +158,7 @@ const LIFE_CYCLE: readonly Scenario[] = [
     from: { members: THREE, clients: { shop: SHOP, leaver: { readWrite: ["/leaver/"] } } },
     async run(bed) {
       await bed.stopWriting();
+      await bed.etcdctl("user add stranger --no-password");
       const backups: string[] = [];
       for (const value of [1, 2]) {
         await bed.etcdctl(`put colour ${value}`);
@@ -175,7 +176,10 @@ const LIFE_CYCLE: readonly Scenario[] = [
 
       const replaced = await run(bed, `restore --from ${backups[1]} --with-users --yes`);
       expect(replaced).toMatch(/client leaver: delete its user[^]*updated 3 clients/);
+      expect(replaced).toContain("the users of deleted entries are deleted: leaver and shop\n");
+      expect(replaced).toContain("were not declared, so they get their access back: stranger\n");
       expect(replaced).not.toContain("locked out");
+      await bed.etcdctl("user delete stranger");
       expect(await write(bed, "cart")).toBe(OK);
       for (const name of ["shop", "leaver"]) expect(await write(bed, name)).toContain(DENIED);
       await run(bed, "verify --checks clients --strict");
@@ -299,7 +303,60 @@ const AUDIT: readonly Scenario[] = [
   },
 ];
 
+const OPEN_WATCHES: readonly Scenario[] = [
+  {
+    title: "clients: a user that is recreated with less access loses its old watch",
+    on: { local: "drills" },
+    from: { members: ONE, clients: { web: APPLICATION } },
+    async run(bed) {
+      const application = new Application(bed.driver, "web");
+      await application.next("saw");
+      await bed.etcdctl("user delete web");
+
+      expect(await declare(bed, { web: SHOP })).toMatch(/recreate its user.*revoke .*read on all keys/);
+      await expectNoWatch(bed, application);
+    },
+  },
+  {
+    title: "clients: a deleted entry loses its watch, even if the database is full",
+    on: { local: "drills" },
+    from: { members: ONE, settings: { quotaBackendBytes: "2MiB" }, clients: { web: APPLICATION } },
+    async run(bed) {
+      await bed.stopWriting();
+      const application = new Application(bed.driver, "web");
+      await application.next("saw");
+      await bed.shell("while head -c 500000 /dev/zero | base64 | etcdctl put large; do :; done");
+
+      await bed.edit({ clients: {} });
+      // Its check fails, because the database is still full.
+      expect(await bed.fails("up --yes --timeout 10s".split(" "))).toContain("to end open watches");
+      await application.next("watch denied");
+    },
+  },
+];
+
 const PASSWORDS: readonly Scenario[] = [
+  {
+    title: "clients: a wrong password blocks new access, but no revocation, and no repair of our own users",
+    on: { local: "drills" },
+    from: { members: ONE, clients: { patroni: { ...PATRONI, readWrite: ["/patroni/", "/old/"] } } },
+    async run(bed) {
+      const password = passwordOf(bed, "patroni");
+      writeFileSync(fileOf(bed, "patroni.password"), "wrong\n");
+      await bed.edit({ clients: { patroni: PATRONI } });
+      expect(unwrapped(await bed.fails(bed.up))).toContain("does not log in");
+      expect(await write(bed, "patroni", { key: "/old/a", password })).toContain(DENIED);
+
+      await bed.etcdctl("user add admin:secret");
+      await bed.etcdctl("user grant-role admin root");
+      await bed.etcdctl("user revoke-role operator root");
+      await bed.edit({ clients: { patroni: { ...PATRONI, read: ["/new/"] } } });
+      expect(await bed.fails([...bed.up, "--user", "admin:secret"])).toContain(
+        "granted the role root to operator",
+      );
+      expect(await bed.etcdctl("role get cdktf-etcd:patroni")).not.toContain("/new/");
+    },
+  },
   {
     title: "clients: a password is created once, and its file is needed only to create the user",
     on: { local: "drills" },
@@ -369,7 +426,7 @@ const PASSWORDS: readonly Scenario[] = [
     },
   },
   {
-    title: "clients: a password that does not fit the user is refused, and a new name works",
+    title: "clients: a password that does not fit the user is refused, and no certificate blocks the remedy",
     on: { local: "drills" },
     from: { members: ONE },
     async run(bed) {
@@ -383,12 +440,17 @@ const PASSWORDS: readonly Scenario[] = [
       expect(output).toMatch(/client shop: its user has no password, and etcd cannot add one.*new name/);
       expect(output).toMatch(/client patroni: its user has a password, and etcd cannot remove it.*new name/);
       expect(await bed.etcdctl("auth status")).toBe(status);
-      // `up` has created certificates for these entries, so a change of `password` would be refused too.
-      expect(output).not.toContain("password: true");
+      expect(output).toMatch(/or remove password: true.*or set password: true/);
 
-      await declare(bed, { shop2: { ...SHOP, password: true }, patroni2: { readWrite: ["/patroni/"] } });
-      expect(await write(bed, "shop2", { key: "/shop/a", password: passwordOf(bed, "shop2") })).toBe(OK);
-      expect(await write(bed, "patroni2", { key: "/patroni/a" })).toBe(OK);
+      await bed.edit({ clients: { shop: SHOP, patroni: PATRONI } });
+      const { output: taken } = await bed.succeeds(bed.up);
+      expect(unwrapped(taken)).toContain("cannot test the login, because the password is not found");
+      expect(await write(bed, "shop")).toBe(OK);
+      expect(existsSync(fileOf(bed, "patroni.password")), "an invented password").toBe(false);
+
+      writeFileSync(fileOf(bed, "patroni.password"), "secret\n", { mode: 0o600 });
+      await bed.succeeds(bed.up);
+      expect(await write(bed, "patroni", { password: "secret" })).toBe(OK);
     },
   },
 ];
@@ -396,7 +458,7 @@ const PASSWORDS: readonly Scenario[] = [
 /** Until authentication is enabled, any client can create users. */
 const OPEN_CLUSTERS: readonly Scenario[] = [
   {
-    title: "clients: an open cluster is closed without a question, but not while a client has a problem",
+    title: "clients: an open cluster is closed, but not while a client has a problem",
     on: { local: "drills" },
     from: { members: ONE, auth: false },
     async run(bed) {
@@ -410,7 +472,12 @@ const OPEN_CLUSTERS: readonly Scenario[] = [
       expect(await isEnabled(bed)).toBe(false);
 
       await bed.edit({ clients: { web: APPLICATION, patroni: PATRONI } });
-      const { output } = await bed.succeeds(withoutYes(bed));
+      writeFileSync(fileOf(bed, "patroni.password"), `${"x".repeat(73)}\n`, { mode: 0o600 });
+      expect(unwrapped(await bed.fails(withoutYes(bed)))).toContain("longer than etcd's limit of 72 bytes");
+
+      writeFileSync(fileOf(bed, "patroni.password"), "chosen-by-the-team\n");
+      expect(await bed.fails(withoutYes(bed))).toContain("cannot ask for confirmation");
+      const { output } = await bed.succeeds(bed.up);
       expect(output).toMatch(/set the password from its file[^]*enabled authentication/);
       expect(output).not.toContain("locked out");
       await application.next("wrote", "saw");
@@ -445,4 +512,10 @@ const OPEN_CLUSTERS: readonly Scenario[] = [
   },
 ];
 
-export const CLIENTS: readonly Scenario[] = [...LIFE_CYCLE, ...AUDIT, ...PASSWORDS, ...OPEN_CLUSTERS];
+export const CLIENTS: readonly Scenario[] = [
+  ...LIFE_CYCLE,
+  ...AUDIT,
+  ...OPEN_WATCHES,
+  ...PASSWORDS,
+  ...OPEN_CLUSTERS,
+];

@@ -73,7 +73,7 @@ export const WATCHES: readonly Scenario[] = [
   {
     title:
       "watches: a revocation warns until roll has restarted the member with the watch, and only that one",
-    on: { local: "integration", ssh: ["new cluster", 2] },
+    on: { local: "drills", ssh: ["new cluster", 2] },
     from: { members: ["a", "b", "c"] },
     async run(bed) {
       const [application, revoked] = await revokeWhileWatching(bed, "reader");
