@@ -86,5 +86,8 @@ export async function withLogins(
 ): Promise<ClientsState> {
   if (!state.isAuthEnabled) return state;
   const existing = wanted.filter(({ name }) => state.users.has(name));
-  return { ...state, logins: await tryLogins(member, existing) };
+  const withPassword = existing.filter(({ passwordFile }) => passwordFile !== undefined);
+  const others = existing.filter(({ passwordFile }) => passwordFile === undefined);
+  const logins = [...(await tryLogins(member, others, false)), ...(await tryLogins(member, withPassword))];
+  return { ...state, logins: new Map(logins) };
 }

@@ -53,10 +53,15 @@ export async function readAuthRevision(member: MemberClient): Promise<number> {
 /** The result of a login with a password. etcd rejects it in a different way if the user has no password. */
 export type Login = "accepted" | "rejected" | "no-password";
 
-/** Tries to log in as existing users, by default with an empty password. Authentication must be enabled. */
+/**
+ * Tries to log in as existing users, by default with an empty password. Authentication must be enabled.
+ *
+ * @param mayHavePasswords false if the users should have none, so that etcd answers at once
+ */
 export async function tryLogins(
   member: MemberClient,
   users: readonly { readonly name: string; readonly password?: string | undefined }[],
+  mayHavePasswords = true,
 ): Promise<Map<string, Login>> {
   const tryLogin = async ({ name, password }: (typeof users)[number]): Promise<[string, Login]> => {
     const login = await logIn(member, name, password);
@@ -65,7 +70,7 @@ export async function tryLogins(
     if (isAboutUser(login.problem.kind)) return [name, "rejected"];
     throw login.problem;
   };
-  return new Map(await inBatches(users, tryLogin, LOGINS_AT_ONCE));
+  return new Map(await inBatches(users, tryLogin, mayHavePasswords ? LOGINS_AT_ONCE : undefined));
 }
 
 /**

@@ -47,6 +47,15 @@ interface YamlSource {
  * @throws {DefinitionError} with the first error of the parser, because later ones usually follow from it
  */
 export function readYaml(source: string, file: string): YamlSource {
+  // A command reads its definition several times, and 500 clients take a tenth of a second to parse.
+  if (latest?.source !== source || latest.file !== file)
+    latest = { source, file, parsed: parseYaml(source, file) };
+  return latest.parsed;
+}
+
+let latest: { readonly source: string; readonly file: string; readonly parsed: YamlSource } | undefined;
+
+function parseYaml(source: string, file: string): YamlSource {
   // A lone carriage return is a line break in YAML, but not to the parser.
   const text = source.replace(/\r(?!\n)/g, "\n");
   const lines = new LineCounter();

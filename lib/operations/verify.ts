@@ -180,14 +180,9 @@ async function withPkiCertificates(
   const cluster = await definitionOf(outputs, options);
   if (cluster?.tls?.pkiFolder === undefined) return report;
 
-  const { listCertificatesInUse } = await import("../pki/inventory.js");
-  const listed = listCertificatesInUse(cluster).flatMap(({ purpose, owner, certificate }) => {
-    // The report already has the certificates that the members actually serve.
-    const isOfMember = purpose === "server" || purpose === "peer" || purpose === "gateway";
-    if (certificate === undefined || isOfMember) return [];
-    return { purpose, owner, expiresAt: certificate.notAfter, renewAt: certificate.renewAt };
-  });
-  return { ...report, certificates: [...(report.certificates ?? []), ...listed] };
+  // The report already has the certificates that the members actually serve.
+  const { listExpiries } = await import("../pki/inventory.js");
+  return { ...report, certificates: [...(report.certificates ?? []), ...listExpiries(cluster)] };
 }
 
 /**

@@ -80,11 +80,15 @@ export function clientLeaf(
   { layout, projectDir, clients }: Pick<Pki, "layout" | "projectDir"> & Partial<Pick<Pki, "clients">>,
   owner: string,
 ): LeafPlan {
-  const file = readPemFile(layout.client(owner).certFile, undefined, projectDir);
-  const [certificate] = isPemFile(file) ? certificatesIn(file.content) : [];
+  const certificate = readCertificate(layout.client(owner).certFile, projectDir);
   if (certificate === undefined) return clientPlan(layout, owner, clients?.[owner]?.password !== true);
   // If the existing certificate was issued without a common name, the new one has none either.
   return clientPlan(layout, owner, certificate.subject !== `OU=${owner}`);
+}
+
+function readCertificate(certFile: string, projectDir: string): X509Certificate | undefined {
+  const file = readPemFile(certFile, undefined, projectDir);
+  return isPemFile(file) ? certificatesIn(file.content)[0] : undefined;
 }
 
 /** Returns the specifications of the certificates that declared clients do not have on this machine. */
@@ -166,16 +170,55 @@ export function listCertificates(cluster: Cluster, options: PkiOptions = {}): Li
 
 /** Like {@link listCertificates}, but without those of applications that `clients` does not declare, or no longer. */
 export function listCertificatesInUse(cluster: Cluster, options: PkiOptions = {}): ListedCertificate[] {
-  const { clients } = cluster;
   return listCertificates(cluster, options).filter(
-    ({ purpose, owner }) =>
-      clients === undefined || purpose !== "client" || owner === OPERATOR || Object.hasOwn(clients, owner),
+    ({ purpose, owner }) => purpose !== "client" || isInUse(owner, cluster),
   );
 }
 
+const isInUse = (client: string, { clients }: Cluster): boolean =>
+  clients === undefined || client === OPERATOR || Object.hasOwn(clients, client);
+
+/**
+ * Returns when the CAs and the client certificates in use expire. Unlike {@link listCertificates}, it checks no key or
+ * signature, which takes a millisecond for each.
+ */
+export function listExpiries(cluster: Cluster): ListedExpiry[] {
+  const pki = planPki(cluster);
+  const cas = Object.values(authoritiesOf(pki)).map(({ plan, certificate }) => ({
+    purpose: `${plan.plane} CA` as const,
+    owner: pki.clusterName,
+    certificate,
+  }));
+  const clients = allLeaves(pki)
+    .filter(({ purpose, owner }) => purpose === "client" && isInUse(owner, cluster))
+    .map(({ owner, certFile }) => ({
+      purpose: "client" as const,
+      owner,
+      certificate: readCertificate(certFile, pki.projectDir),
+    }));
+
+  return [...cas, ...clients].flatMap(({ certificate, ...subject }) => {
+    if (certificate === undefined) return [];
+    return {
+      ...subject,
+      expiresAt: expiresAt(certificate),
+      renewAt: renewalOf(certificate, soonMsOf(certificate)),
+    };
+  });
+}
+
+interface ListedExpiry {
+  readonly purpose: "client CA" | "peer CA" | "client";
+  readonly owner: string;
+  readonly expiresAt: Date;
+  readonly renewAt: Date;
+}
+
+const soonMsOf = ({ ca }: X509Certificate): number => (ca ? CA_EXPIRES_SOON_MS : EXPIRES_SOON_MS);
+
 function factsOf(certificate: X509Certificate, authority: Authority, { now }: Pki): CertificateFacts {
   const notAfter = expiresAt(certificate);
-  const soonMs = certificate.ca ? CA_EXPIRES_SOON_MS : EXPIRES_SOON_MS;
+  const soonMs = soonMsOf(certificate);
   return {
     issuer: issuerOf(certificate),
     names: namesOf(certificate),

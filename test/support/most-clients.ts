@@ -4,9 +4,9 @@ import { MAX_CLIENT_BYTES, MAX_CLIENTS } from "../../lib/cluster/rules/clients";
 
 const NAME_BYTES = 20;
 
-/** Printable ASCII, without the brace of Terraform's `${` and `%{`. */
+/** Printable ASCII, without the brace of Terraform's `${` and `%{`, and without commas, which suggest a list. */
 const randomText = (length: number): string =>
-  String.fromCharCode(...Array.from({ length }, () => randomInt(0x21, 0x7f))).replaceAll("{", "(");
+  String.fromCharCode(...Array.from({ length }, () => randomInt(0x21, 0x7f))).replaceAll(/[{,]/g, "(");
 
 /** Returns as many clients and bytes as a definition allows. They are random, so that they hardly compress. */
 export function mostClients(): Clients {
