@@ -6,7 +6,7 @@ import type { MemberClient } from "../client";
 import { CLIENT_NAME } from "../common/client-name";
 import type { Diagnostic } from "../common/errors";
 import type { Permission, Role } from "./permissions";
-import { readNames, readRoles, readUsers, tryLogins, type Login, type User } from "./users";
+import { readAuthRevision, readNames, readRoles, readUsers, tryLogins, type Login, type User } from "./users";
 
 const ROLE_PREFIX = "cdktf-etcd:";
 
@@ -44,6 +44,8 @@ export interface WantedClient {
 }
 
 export interface ClientsState {
+  /** etcd's auth revision before the users were read. @default - they were not read from a cluster */
+  readonly revision?: number;
   readonly isAuthEnabled: boolean;
   /** All users. */
   readonly users: ReadonlyMap<string, User>;
@@ -54,12 +56,17 @@ export interface ClientsState {
 }
 
 /**
- * Reads all users, and the roles of declared clients.
+ * Reads all users, and the roles of declared clients. The members must run etcd 3.5 or later.
  *
+ * @param earlier what the same command has read before. It is returned if no user or role has changed since.
  * @throws EndpointProblem
  */
-export async function readClients(member: MemberClient): Promise<ClientsState> {
+export async function readClients(member: MemberClient, earlier?: ClientsState): Promise<ClientsState> {
+  const revision = await readAuthRevision(member);
   const names = await readNames(member);
+  // Enabling authentication does not raise the revision.
+  if (earlier?.revision === revision) return { ...earlier, isAuthEnabled: names.isAuthEnabled };
+
   const users = await readUsers(member, names.users);
 
   const held = users.flatMap(({ roles }) => roles).filter(({ name }) => isClientRole(name));
@@ -68,6 +75,7 @@ export async function readClients(member: MemberClient): Promise<ClientsState> {
   for (const role of await readRoles(member, unheld)) roles.set(role.name, role);
 
   return {
+    revision,
     isAuthEnabled: names.isAuthEnabled,
     users: new Map(users.map((user) => [user.name, user])),
     roles,

@@ -1,3 +1,4 @@
+import type { ClientsState } from "../access/clients";
 import { ClusterClient, EndpointProblem, isTimeout, restate, type ClusterClientOptions } from "../client";
 import { TARGETS } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
@@ -33,6 +34,8 @@ export interface ConnectionOptions extends EndpointOptions {
   readonly occasion?: Occasion | undefined;
   /** Whether the command that the check ends applies `clients`. @default false */
   readonly appliesClients?: boolean | undefined;
+  /** @internal The users as that command has read them. @default - the check reads them */
+  readonly knownUsers?: ClientsState | undefined;
 }
 
 /**

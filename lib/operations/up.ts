@@ -196,7 +196,7 @@ export async function verifyChanges(
 
 /** Returns how to connect after a change, and how long to wait; undefined if there is nothing to check. */
 function checkAfter(result: ChangeResult, options: UpOptions): VerifyClusterOptions | undefined {
-  const { outputs: deployed, resources, appliesClients } = result;
+  const { outputs: deployed, resources, appliesClients, knownUsers } = result;
   if (deployed === undefined) return undefined;
 
   const isBooting = resources.some(
@@ -207,5 +207,5 @@ function checkAfter(result: ChangeResult, options: UpOptions): VerifyClusterOpti
 
   const { cluster, stack, user } = options;
   const occasion = isRunByTerraform() ? "deploy" : "change";
-  return { cluster, stack, user, deployed, waitMs, occasion, appliesClients };
+  return { cluster, stack, user, deployed, waitMs, occasion, appliesClients, knownUsers };
 }

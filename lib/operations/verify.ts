@@ -138,10 +138,11 @@ function earliestExpiry({ certificates = [] }: VerificationReport): Date | undef
 }
 
 function withTolerances(connection: ClusterConnection, options: ConnectionOptions): ClusterConnection {
-  const { occasion, appliesClients = false } = options;
+  const { occasion, appliesClients = false, knownUsers } = options;
   if (connection.expectation === undefined) return connection;
   const clients = connection.expectation.clients && {
     ...connection.expectation.clients,
+    knownUsers,
     toleratesDifferences: occasion !== undefined && !appliesClients,
     toleratesUndeclared: occasion !== undefined,
   };

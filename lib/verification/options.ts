@@ -1,4 +1,4 @@
-import type { WantedClient } from "../access/clients";
+import type { ClientsState, WantedClient } from "../access/clients";
 import type { Address, EndpointProblem, ProblemKind, TlsOptions, UserCredentials } from "../client";
 import { UsageError, type Diagnostic } from "../common/errors";
 
@@ -210,6 +210,8 @@ export interface ClientsExpectation {
   readonly declared: (() => readonly WantedClient[]) | undefined;
   /** Names of the users of administrators and members. */
   readonly ours: readonly string[];
+  /** The users as this command has read them before. @default - it has not */
+  readonly knownUsers?: ClientsState | undefined;
   /** Whether a declared user that differs from its entry is only a warning. */
   readonly toleratesDifferences: boolean;
   /** Whether a user that no definition has declared is only a warning. */

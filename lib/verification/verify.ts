@@ -172,7 +172,7 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
     namedChecks,
     expectation: options.expectation,
     facts: Promise.all(members.map(factsOf)),
-    users: (member) => (users ??= readClients(member)),
+    users: (member) => (users ??= readClients(member, options.expectation?.clients?.knownUsers)),
     keys: new TemporaryKeys(session.probeOptions.callTimeoutMs),
     keyPrefix: randomKeyPrefix(),
     ...session.probeOptions,

@@ -32,7 +32,8 @@ export interface ClientsRequest {
 }
 
 export interface ClientsPlan extends ClientComparison {
-  readonly isAuthEnabled: boolean;
+  /** The users that were compared. */
+  readonly found: ClientsState;
   /** Whether `up` and `roll` ask before a change. */
   readonly asksBefore: (change: ClientChange) => boolean;
 }
@@ -60,7 +61,7 @@ export async function planClients(
   const options = { ours: managedUsers(cluster), isNew };
   const common = {
     member,
-    isAuthEnabled: found.isAuthEnabled,
+    found,
     asksBefore: consentRule(cluster, found, isNew),
   };
   if (!found.isAuthEnabled) {
@@ -79,7 +80,7 @@ export async function planClients(
 export function planFirstClients(cluster: Cluster): ClientsPlan {
   const empty = { isAuthEnabled: false, users: new Map(), roles: new Map() };
   const comparison = compareClients(wantedClients(cluster, true), empty, { ours: [] });
-  return { ...comparison, isAuthEnabled: false, asksBefore: consentRule(cluster, empty, true) };
+  return { ...comparison, found: empty, asksBefore: consentRule(cluster, empty, true) };
 }
 
 function consentRule(

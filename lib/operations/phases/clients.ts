@@ -44,6 +44,7 @@ export const clients: Phase = async (survey, context, earlier) => {
 
   const run = async (state: RunState): Promise<void> => {
     state.outcome.appliesClients = true;
+    state.outcome.knownUsers = plan?.found;
     state.outcome.clientProblems = plan?.problems;
     if (!isNew && plan?.changes.length === 0) await ensureClientCertificates(cluster, { names }, io);
     else await apply(survey, state, { isNew, passwords, review }, context);
@@ -97,7 +98,7 @@ async function apply(
 
   const reviewAndNote: Review = async (plan) => {
     await review(plan);
-    state.hasEndedReading ||= plan.isAuthEnabled && plan.changes.some(endsReading);
+    state.hasEndedReading ||= plan.found.isAuthEnabled && plan.changes.some(endsReading);
   };
   state.outcome.clientProblems = await machines.etcd.withClient(votersOf(listed), (client) =>
     applyClients(client, cluster, { isNew, passwords, review: reviewAndNote }, io),

@@ -1,4 +1,5 @@
 /** What the phases in `../sequence.ts` get, and what they return. */
+import type { ClientsState } from "../../access/clients";
 import type { ClientProblem } from "../../access/compare-clients";
 import type { Backup, BackupKind } from "../../backups/backup";
 import type { ClusterState } from "../../changes/cluster-state";
@@ -35,7 +36,7 @@ export interface PhaseWork extends Work<RunState> {
   readonly enablesAuth?: boolean;
   /** Whether the plan takes read access from a client. @default false */
   readonly endsReading?: boolean;
-  /** The clients that the plan leaves out, because only the user can repair them. @default - none */
+  /** The problems of clients that only the user can repair. @default - none */
   readonly clientProblems?: readonly ClientProblem[];
 }
 
@@ -98,6 +99,8 @@ export interface Outcome {
   pendingAuth?: { readonly isNew: boolean } | undefined;
   /** Whether the command applies `clients`, so that its check fails for a difference. */
   appliesClients?: boolean | undefined;
-  /** The clients that the command has left as they are, because only the user can repair them. */
+  /** @internal The users as the plan has read them, which saves the check a second reading. */
+  knownUsers?: ClientsState | undefined;
+  /** The problems of clients that only the user can repair. */
   clientProblems?: readonly ClientProblem[] | undefined;
 }
