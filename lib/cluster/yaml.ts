@@ -48,8 +48,9 @@ interface YamlSource {
  */
 export function readYaml(source: string, file: string): YamlSource {
   // A command reads its definition several times, and 500 clients take a tenth of a second to parse.
-  if (latest?.source !== source || latest.file !== file)
+  if (latest?.source !== source || latest.file !== file) {
     latest = { source, file, parsed: parseYaml(source, file) };
+  }
   return latest.parsed;
 }
 

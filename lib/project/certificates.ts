@@ -76,13 +76,17 @@ export async function ensureClientCertificates(
   const count = counted(leaves.length, "client certificate");
   const warn = (reason: string): void =>
     onLine(`warning: cannot create ${count}: ${reason}\n  ${pki.advice.init} on a machine with the CA keys`);
-  if (lacksCaKey(pki.layout)) return warn(`${pki.layout.clientCa.keyFile} not found`);
+  if (lacksCaKey(pki.layout)) {
+    warn(`${pki.layout.clientCa.keyFile} not found`);
+    return;
+  }
 
   try {
     if (!dryRun) await issueLeaves(pki, leaves, { signal });
   } catch (error) {
     if (!(error instanceof CdktfEtcdError)) throw error;
-    return warn(error.message);
+    warn(error.message);
+    return;
   }
   onLine(`${dryRun ? "would create" : "created"} ${count} in ${pki.layout.folder}/clients`);
 }

@@ -38,7 +38,7 @@ export class History {
     this.trace.push(`clients: ${JSON.stringify(this.clients)}`);
     for (const name of Object.keys(this.clients)) this.deletable.add(name);
 
-    // As after a `roll`, so that each run has to leave the mark itself.
+    // A `roll` would have deleted the mark, so each run has to leave it again.
     await this.lab.deleteMark();
     const before = await this.users();
     const run = await this.run(round.killAfter, () => this.checkStep(before));
