@@ -45,7 +45,11 @@ const clientKeys = keys({
   password: boolean().optional(),
 });
 
-export const clientsSchema = z.record(text(CLIENT_NAME, `a name of ${CLIENT_NAME_FORM}`), clientKeys);
+/** Schema of the key `clients`. Its explicit type keeps the keys' doc comments in the `.d.ts` files. */
+export const clientsSchema: z.ZodType<Clients, Clients> = z.record(
+  text(CLIENT_NAME, `a name of ${CLIENT_NAME_FORM}`),
+  clientKeys,
+);
 
 /** An entry of `clients`. */
 export interface ClientDefinition extends Immutable<z.input<typeof clientKeys>> {}

@@ -3,11 +3,14 @@
  * try other sequences, run `npm run drills -- random-clients`.
  */
 import { expect, test } from "vitest";
+import { useProject } from "../support/use-project";
 import { playRandom, startPlayer } from "./support/random-clients";
 import { markOf, type Round } from "./support/sequences";
 
 /** Fixed, so that CI does not fail by chance. */
 const SEED = 134;
+
+useProject();
 
 test("clients: random edits, changes by hand and kills deny no remaining access, and end as declared", async () => {
   const covered = await playRandom(SEED, 12);

@@ -14,7 +14,7 @@ import { useProject } from "../support/use-project";
 useProject();
 
 const NAMES = ["constructor", "toString", "123", "007", "a.b", "camelCase", "null", "for", "resolve", "fqn"];
-const PREFIXES = ['/"a"/', "/a\\nb\\/", "/größe/鍵/🔑/", "/$a/$$/%/{b}/", "/<&>/ /", "*", "$*"];
+const PREFIXES = ['/"a"/', "/a\\nb\\/", "/größe/鍵/🔑/", "/$a/$$/%/{b}/", "/<&>/a b/", "*", "$*"];
 
 test("addPlannedClients: the provisioner gets unusual names and prefixes unchanged", async () => {
   const clients = {

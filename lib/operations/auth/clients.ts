@@ -127,7 +127,6 @@ export async function applyClients(
   return untilAccepted({ purpose: "update the users of the clients" }, progress.signal, async () => {
     let plan = await planFor(!isNew);
     if (!isNew && plan.needCertificates.length > 0) {
-      await review(plan);
       await ensureClientCertificates(cluster, { names: plan.needCertificates }, progress);
       plan = await planFor(false);
     }

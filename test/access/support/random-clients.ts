@@ -1,5 +1,7 @@
 import fc from "fast-check";
 import { onTestFinished } from "vitest";
+import { defineCluster } from "../../../lib/cluster/define";
+import { ensurePki } from "../../../lib/pki/issue";
 import { AccessLab } from "./access-lab";
 import { History } from "./history";
 import { NAMES, sequences, type Round } from "./sequences";
@@ -14,8 +16,12 @@ interface Player {
   readonly covered: Set<string>;
 }
 
-/** Starts a member that is stopped at the end of the test. */
+/** Starts a member that is stopped at the end of the test. The test file must call `useProject`. */
 export async function startPlayer(): Promise<Player> {
+  // The lab has its own certificates. With these in the project, no run has to create one.
+  const clients = Object.fromEntries(NAMES.map((name) => [name, { root: true }]));
+  await ensurePki(defineCluster({ name: "random-clients", target: "local", clients }));
+
   const lab = await AccessLab.start(NAMES);
   onTestFinished(() => lab.stop());
 
