@@ -202,6 +202,24 @@ export async function storeSnapshot(
   });
 }
 
+/**
+ * Checks a snapshot, and adds it to the backup store. Nothing reaches the store before the check has passed.
+ *
+ * @param file a downloaded snapshot, or a plain database without a checksum
+ * @param factsOf is called after the check, and returns `undefined` if the snapshot is not to be stored
+ * @throws {DamagedSnapshotError}
+ */
+export async function checkAndStore(
+  file: string,
+  label: string,
+  factsOf: (snapshot: Snapshot) => Omit<BackupFacts, "revision" | "keys"> | undefined,
+  context: StoreContext,
+): Promise<Backup | undefined> {
+  const snapshot = await checkSnapshot(file, label, context);
+  const facts = factsOf(snapshot);
+  return facts === undefined ? undefined : storeSnapshot(snapshot, facts, context);
+}
+
 /** Downloads and checks a backup. */
 export async function fetchSnapshot(backup: Backup, context: StoreContext): Promise<Snapshot> {
   const file = temporaryFile(context);
