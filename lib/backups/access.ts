@@ -7,82 +7,88 @@ import { isDeepStrictEqual } from "node:util";
 import { ROOT } from "../access/users";
 import { managedUsers } from "../changes/member-users";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
+import { OPERATOR } from "../cluster/pki-layout";
 import { UsageError } from "../common/errors";
 import { withAuthEnabled, type Authentication } from "./auth-buckets";
-import { isSameBackup, parseBackupName, type BackupFacts, type Restore } from "./backup";
-import { hasMixedData, hasReplacedUsers, isPending, resumes } from "./restore-record";
+import { isRootIn } from "./authentication";
+import type { BackupFacts, Restore } from "./backup";
+import { hasForeignUsers, isPending } from "./restore-record";
 
 /** What is known about authentication before a restore. */
 export interface PresentAccess {
-  /** Name of the backup in which an interrupted restore has saved the users; undefined if a member shows them. */
-  readonly usersIn?: string | undefined;
-  /** The users that a member shows, or that an interrupted restore has saved; undefined if they are unknown. */
+  /** The newest users that have been read from a member, or from the undo of an unfinished restore. */
   readonly authentication: Authentication | undefined;
-  /** Whether these users are up to date, because they are from a member with a quorum. */
+  /** The revision of the keys in the same database; 0 without one. */
+  readonly revision: number;
+  /** Whether these users are up to date, because they are from a quorum of members or of their databases. */
   readonly isCurrent: boolean;
-  /** Whether the members have denied access, which shows that authentication is on. @default false */
-  readonly deniesAccess?: boolean | undefined;
+  /** Whether a member whose users were not read has shown that authentication is on. @default false */
+  readonly isProtected?: boolean | undefined;
 }
 
-export interface AccessPlan extends Pick<
-  Restore,
-  "withUsers" | "keepsUsers" | "usersIn" | "replacesUsers" | "keepsAuth"
-> {
+export interface BackupAccess extends Pick<BackupFacts, "kind" | "revision"> {
+  readonly authentication: Authentication;
+}
+
+export interface AccessPlan extends Pick<Restore, "keepsUsers" | "replacesUsers" | "keepsAuth"> {
   /** What the restored members get. */
   readonly restored: Authentication;
-  /** Whether that differs from what the backup has. */
-  readonly changesBackup: boolean;
-  /** The revision of the present users, or 0 without authentication; undefined if the plan does not depend on them. */
-  readonly authRevision: number | undefined;
 }
 
-/** Whether the users of `backup` are wanted without `--with-users`: to resume such a restore, or to undo one. */
-export function impliesUsers(backup: BackupFacts, last: Restore | undefined, startOver = false): boolean {
-  if (last === undefined) return false;
-  if (last.withUsers === true && resumes(backup, last) && !startOver) return true;
-
-  const undos = [last.undo, last.firstUndo].flatMap((name) => parseBackupName(name ?? "") ?? []);
-  // Another file can have the same keys as the undo, but different users.
-  return (
-    hasReplacedUsers(last) && undos.some((undo) => isSameBackup(undo, backup) && undo.time === backup.time)
-  );
+interface Request {
+  readonly cluster: Cluster;
+  readonly withUsers?: boolean | undefined;
 }
 
 /** @throws {UsageError} if authentication must stay on, but cdktf-etcd cannot create users for this cluster */
 export function planAccess(
-  inBackup: Authentication,
-  before: PresentAccess,
+  backup: BackupAccess,
+  present: PresentAccess,
   last: Restore | undefined,
-  { cluster, withUsers = false }: { readonly cluster: Cluster; readonly withUsers?: boolean | undefined },
+  request: Request,
 ): AccessPlan {
-  const { authentication: present, isCurrent, usersIn } = before;
-  const protectedUsers = isCurrent && present?.isEnabled === true && !withUsers ? present : undefined;
-  const kept = protectedUsers && !isAsCreated(protectedUsers, cluster) ? protectedUsers : undefined;
+  const { cluster, withUsers = false } = request;
+  const kept = usersThatStay(backup, present, request);
+  const chosen = kept ?? backup.authentication;
+  const keepsAuth = needsAuth(cluster, present, last);
+  const restored = withOperator(keepsAuth ? enabled(chosen, cluster) : chosen, cluster);
 
-  const keepsAuth = needsAuth(cluster, before, last);
-  const restored = kept ?? (keepsAuth ? enabled(inBackup, cluster) : inBackup);
-
-  const differs = !isCurrent || !isDeepStrictEqual(restored, present);
-  const wereReplaced = hasMixedData(last) && last?.replacesUsers !== false;
+  const before = withUsers && !present.isCurrent ? undefined : present.authentication;
   return {
-    withUsers,
     keepsUsers: kept !== undefined,
-    usersIn,
-    replacesUsers: (restored.isEnabled && differs) || wereReplaced,
+    replacesUsers: before === undefined || !isSameAccess(restored, before) || hasForeignUsers(last),
     keepsAuth,
     restored,
-    changesBackup: !isDeepStrictEqual(restored, inBackup),
-    authRevision: protectedUsers?.revision ?? (isCurrent && !withUsers ? 0 : undefined),
   };
 }
 
+/** Returns the present users, or undefined in the cases in which those of the backup come instead. */
+function usersThatStay(
+  backup: BackupAccess,
+  { authentication, revision, isCurrent }: PresentAccess,
+  { cluster, withUsers }: Request,
+): Authentication | undefined {
+  if (withUsers === true || authentication === undefined) return undefined;
+  if (isAsCreated(authentication, cluster)) return undefined;
+
+  // The counter of the users says nothing about a different cluster, or across a restore, which raises the revision.
+  const isBackupNewer =
+    backup.kind !== "imported" &&
+    backup.revision >= revision &&
+    backup.authentication.revision > authentication.revision;
+  return !isCurrent && isBackupNewer ? undefined : authentication;
+}
+
+const isSameAccess = (a: Authentication, b: Authentication): boolean =>
+  a.isEnabled === b.isEnabled && isDeepStrictEqual([a.users, a.roles], [b.users, b.roles]);
+
 function needsAuth(
   { auth }: Cluster,
-  { authentication, deniesAccess = false }: PresentAccess,
+  { authentication, isProtected = false }: PresentAccess,
   last: Restore | undefined,
 ): boolean {
   if (typeof auth === "boolean") return auth;
-  return authentication?.isEnabled === true || deniesAccess || (isPending(last) && last.keepsAuth === true);
+  return authentication?.isEnabled === true || isProtected || (isPending(last) && last.keepsAuth === true);
 }
 
 /** Whether a cluster has only the users that `up` gave it, and has never had others. */
@@ -95,11 +101,17 @@ function isAsCreated({ users, roles, revision }: Authentication, cluster: Cluste
   return areManaged && roles.size === 0 && revision <= 1 + 2 * users.size;
 }
 
-function enabled(inBackup: Authentication, cluster: Cluster): Authentication {
-  if (inBackup.isEnabled) return inBackup;
-  if (hasManagedPki(cluster)) return withAuthEnabled(inBackup, managedUsers({ ...cluster, auth: true }));
+function enabled(state: Authentication, cluster: Cluster): Authentication {
+  if (state.isEnabled) return state;
+  if (hasManagedPki(cluster)) return withAuthEnabled(state, managedUsers({ ...cluster, auth: true }));
 
   throw new UsageError("authentication is on, but this backup has none, so every client could use all keys", {
     remedy: "use a backup with authentication, or set auth: false to restore this one without it",
   });
+}
+
+/** Gives the operator the role root if `auth: true` needs that. No command could do so once the members serve. */
+function withOperator(state: Authentication, cluster: Cluster): Authentication {
+  const isNeeded = managedUsers(cluster).includes(OPERATOR) && !isRootIn(state, OPERATOR);
+  return isNeeded ? withAuthEnabled(state, [OPERATOR]) : state;
 }

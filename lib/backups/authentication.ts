@@ -1,11 +1,7 @@
-/** Reads the present users, and describes what a restore changes about them. */
-import { rmSync } from "node:fs";
-import { isAuthEnabled, ROOT } from "../access/users";
+/** Describes what a restore changes about the users. */
+import { ROOT } from "../access/users";
 import { joinAnd, joinOr, quoteForShell } from "../common/messages";
-import { authenticationOf, readAuthentication, type Authentication, type User } from "./auth-buckets";
-import { saveSnapshotOf } from "./save-snapshot";
-import { temporaryFile, type Workspace } from "./snapshot-file";
-import type { SourceMember } from "./take";
+import type { Authentication, User } from "./auth-buckets";
 
 /** The etcd login of the person who runs the restore. Used to warn them if the backup would lock them out. */
 export interface Operator {
@@ -19,31 +15,6 @@ export interface Operator {
    * @param users the user names in the backup; if `operator` is missing, the commands also create it
    */
   readonly grantRoot: (users: readonly string[]) => readonly string[];
-}
-
-/**
- * Reads the current etcd users and roles from a running member, normally by downloading a snapshot of its database.
- * etcd's auth API is not enough, because it omits password hashes and needs a quorum.
- *
- * @returns undefined if the downloaded snapshot cannot be read, e.g. because the database is damaged
- * @throws {EndpointProblem}
- */
-export async function presentAuthentication(
-  { client, hasQuorum }: Pick<SourceMember, "client" | "hasQuorum">,
-  workspace: Pick<Workspace, "folder" | "signal" | "onLine">,
-): Promise<Authentication | undefined> {
-  if (hasQuorum && !(await isAuthEnabled(client))) {
-    const { users } = await client.call(({ auth }, call) => auth.userList(call));
-    if (users.length === 0) return authenticationOf({});
-  }
-
-  const file = temporaryFile(workspace);
-  try {
-    await saveSnapshotOf(client, file, workspace);
-    return await readAuthentication(file).catch(() => undefined);
-  } finally {
-    rmSync(file, { force: true });
-  }
 }
 
 export const OPEN_ACCESS_WARNING = "every client that can connect can read and write all keys";

@@ -12,8 +12,15 @@ import type { Snapshot } from "./snapshot-file";
  * - `suspect`: from a member whose data may be corrupt.
  * - `imported`: a file that the user passed to `restore --from`.
  */
-export type BackupKind =
-  "regular" | "before-restore" | "before-upgrade" | "no-quorum" | "suspect" | "imported";
+export type BackupKind = (typeof BACKUP_KINDS)[number];
+export const BACKUP_KINDS = [
+  "regular",
+  "before-restore",
+  "before-upgrade",
+  "no-quorum",
+  "suspect",
+  "imported",
+] as const;
 
 export interface BackupFacts {
   readonly kind: BackupKind;
@@ -115,13 +122,18 @@ export interface Restore {
   readonly time?: string | undefined;
   /** Name of the backup that the last finished restore before this one used. */
   readonly lastFinished?: string | undefined;
-  /** Whether the users of the backup were asked for, with `--with-users` or by undoing a restore. @default false */
+  /** Whether the users of the backup were asked for, with `--with-users`. @default false */
   readonly withUsers?: boolean | undefined;
-  /** Whether the users and roles stay as they were before the restore. @default false */
+  /** Whether the users and roles from before the restore stay. @default false */
   readonly keepsUsers?: boolean | undefined;
-  /** Name of a backup with the users that stay, for a run that resumes the restore when the members are stopped. */
+  /** Name of a backup with the users from before an unfinished restore that this one replaces. */
   readonly usersIn?: string | undefined;
-  /** Whether the restore changes the users, so that its undo has to bring back the earlier ones. @default true */
+  /**
+   * Whether members may have got other users, from this restore or an unfinished one that it replaces. The undo then
+   * has to bring back the earlier ones.
+   *
+   * @default true
+   */
   readonly replacesUsers?: boolean | undefined;
   /** Whether authentication must be on afterwards, even if the backup has none. @default false */
   readonly keepsAuth?: boolean | undefined;
@@ -203,6 +215,8 @@ export function stopStateOf(names: readonly string[]): StopState {
  * 4. `copyOldDatabase` fetches any writes that the pre-restore backup missed. It can also run right after `stop`,
  *    e.g. if the cluster had no quorum.
  *
+ * If the stopped members have newer users than the plan, `prepare` runs again before `start`, with a new token.
+ *
  * A restore that was interrupted in the phase `switching` resumes at `start`. Otherwise, a new restore begins with a
  * new cluster token, and may first run step 4 for the previous one.
  */
@@ -211,8 +225,6 @@ export interface RestoreMachines {
   readonly members?: readonly { readonly name: string }[];
   /** Size of the largest member database before the restore. May be 0 (unknown) until `prepare` has finished. */
   readonly databaseBytes: number;
-  /** How many members run, as their machines report it by the end of `prepare`. @default - unknown */
-  readonly runningMembers?: number;
   write(restore: Restore): Promise<void>;
   /**
    * Restores the snapshot into a new data directory for each member, next to the directory in use. Deletes directories

@@ -1,73 +1,162 @@
-/** Keeps a restore from losing a change of the users that its plan has missed, such as a revocation. */
-import { readAuthRevision } from "../access/users";
-import { untilAccepted } from "../changes/membership";
-import { ExternalError } from "../common/errors";
-import type { AccessPlan } from "./access";
-import type { Restore, StoppedMember } from "./backup";
-import type { BackupContext } from "./take";
-import { saveFinalState, type UndoContext } from "./undo";
+/** Finds the present users where no running member shows them: in stopped databases, and in an earlier undo. */
+import { quorum } from "../cluster/cluster";
+import { CdktfEtcdError, ExternalError } from "../common/errors";
+import { reasonOf } from "../common/messages";
+import type { PresentAccess } from "./access";
+import { readAuthentication, type Authentication } from "./auth-buckets";
+import type { OldDatabase, Restore, StoppedMember } from "./backup";
+import { WITH_USERS } from "./present-state";
+import { earlierUsersIn, hasForeignUsers, hasMixedData } from "./restore-record";
+import { selectBackup } from "./select";
+import { DamagedSnapshotError, explainFileError } from "./snapshot-file";
+import { fetchSnapshot } from "./take";
+import { copyDatabase, labelOf, type DatabaseCopy, type UndoContext } from "./undo";
 
-async function presentAuthRevision({ withClient, signal }: BackupContext): Promise<number> {
-  const { value } = await withClient((client) =>
-    untilAccepted({ purpose: "check the users" }, signal, () => client.hedged(readAuthRevision, { signal })),
-  );
-  return value;
-}
-
-/** The etcd operations of these checks, grouped so that simulation tests can replace them. */
-export const ACCESS_IO = { readAuthRevision: presentAuthRevision };
-type Context = UndoContext & { readonly io: typeof ACCESS_IO };
+/** The file operations of this module, grouped so that simulation tests can replace them. */
+export const USERS_IO = { readAuthentication, fetchSnapshot };
+type Context = UndoContext & { readonly io: typeof USERS_IO };
 
 /**
- * Asks the running members whether the users are still those of the plan, which costs no outage.
+ * Returns the users that count as the present ones, given those that the running members show. These differ if an
+ * unfinished restore may have replaced the data of members.
  *
- * @throws {ExternalError} if they have changed
+ * @throws {ExternalError} if the users from before that restore cannot be read
  */
-export async function requireSameUsers(
-  { authRevision, usersIn }: AccessPlan,
+export async function usersThatCount(
+  shown: PresentAccess,
+  last: Restore | undefined,
   context: Context,
-): Promise<void> {
-  // Without authentication, no users have to stay. If they are from a backup, no quorum runs.
-  if (authRevision === undefined || authRevision === 0 || usersIn !== undefined) return;
-  if ((await context.io.readAuthRevision(context)) === authRevision) return;
-  throw new ExternalError("the users or roles have changed since the plan");
+): Promise<PresentAccess> {
+  if (last === undefined || !hasMixedData(last) || context.withUsers === true) return shown;
+
+  const name = earlierUsersIn(last);
+  if (!hasForeignUsers(last) && (shown.isCurrent || name === undefined)) return shown;
+
+  const isProtected = shown.isProtected === true || shown.authentication?.isEnabled === true;
+  // Otherwise, that restore has found no users, or only those of a minority.
+  const hadUsers = last.keepsUsers === true || last.withUsers === true;
+  if (name === undefined) {
+    if (hadUsers) throw unsavedUsersError("no backup has them");
+    return { authentication: undefined, revision: 0, isCurrent: false, isProtected };
+  }
+
+  const { io, store } = context;
+  try {
+    const { file, revision } = await io.fetchSnapshot(await selectBackup(store, { name }), context);
+    const authentication = await io.readAuthentication(file).finally(() => io.rmSync(file));
+    return { authentication, revision, isCurrent: hadUsers, isProtected };
+  } catch (error) {
+    throw error instanceof ExternalError ? unsavedUsersError(error.message) : error;
+  }
+}
+
+const unsavedUsersError = (reason: string): ExternalError =>
+  new ExternalError(`cannot read the users from before the unfinished restore: ${reason}`, {
+    remedy: WITH_USERS,
+  });
+
+type MemberWithData = StoppedMember & { readonly database: OldDatabase };
+
+/** Returns the members that have a database, newest first. A change of the users does not raise the keys' revision. */
+export const newestFirst = (members: readonly StoppedMember[]): MemberWithData[] =>
+  members.filter((member): member is MemberWithData => member.database !== undefined).sort(byAge);
+
+const byAge = (a: MemberWithData, b: MemberWithData): number =>
+  (b.database.revision ?? 0) - (a.database.revision ?? 0) || (b.authRevision ?? 0) - (a.authRevision ?? 0);
+
+export interface StoppedState {
+  readonly present: PresentAccess;
+  /** Whether the newest database has a change of the users that the plan has not seen. */
+  readonly isAhead: boolean;
+  /** The database that was copied to read the users. The caller deletes it. */
+  readonly copy?: DatabaseCopy;
 }
 
 /**
- * Compares the plan with the databases of the stopped members. These also have the changes of the last seconds, and
- * show whether authentication was on if no member has responded.
+ * Returns the present users as the stopped members have them. It copies a database only if the plan has not seen a
+ * quorum, or has missed a change, because that prolongs the outage.
  *
- * @throws {ExternalError} if the plan is outdated. The saved record then lets the next run make the right one.
+ * @param members from {@link newestFirst}
+ * @throws {ExternalError} if the newest database is intact, but cannot be copied
  */
-export async function requireSameAccess(
-  plan: AccessPlan,
+export async function usersOfStopped(
+  planned: PresentAccess,
+  members: readonly MemberWithData[],
   record: Restore,
-  members: readonly StoppedMember[],
   context: Context,
-): Promise<void> {
-  const revisionOf = ({ database }: StoppedMember): number => database?.revision ?? 0;
-  const [newest] = members.toSorted(
-    (a, b) => revisionOf(b) - revisionOf(a) || (b.authRevision ?? 0) - (a.authRevision ?? 0),
+): Promise<StoppedState> {
+  const [newest] = members;
+  const isProtected = planned.isProtected === true || newest?.authRevision !== undefined;
+  const known = { ...planned, isProtected };
+  if (hasForeignUsers(record)) return { present: known, isAhead: false };
+
+  const isAhead = newest !== undefined && hasLaterUsers(newest, planned.authentication);
+  if (context.withUsers === true)
+    {return { present: { ...known, isCurrent: planned.isCurrent && !isAhead }, isAhead };}
+
+  const candidates = members.filter(
+    (member) => !planned.isCurrent || hasLaterUsers(member, planned.authentication),
   );
-  if (newest?.database === undefined || newest.authRevision === undefined) return;
-
-  const { machines, cluster } = context;
-  if (!plan.restored.isEnabled && cluster.auth !== false) {
-    await machines.write({ ...record, keepsAuth: true });
-    throw new ExternalError("the stopped members have authentication, but this backup has none", {
-      remedy: "the next run keeps it on, unless you set auth: false",
-    });
+  const found = planned.isCurrent && !isAhead ? undefined : await readNewest(candidates, record, context);
+  if (found === undefined) {
+    const areLost =
+      planned.authentication === undefined && hasMixedData(record) && record.keepsUsers === true;
+    if (areLost) throw unsavedUsersError("neither a backup nor a member has them");
+    return { present: known, isAhead };
   }
-  if (plan.authRevision === undefined || newest.authRevision <= plan.authRevision) return;
 
-  const outdated = { ...record, keepsUsers: true, usersIn: undefined };
-  await machines.write(outdated);
-  if (record.withoutUndo !== true) {
-    const final = { ...outdated, undo: undefined, unsaved: [newest.database] };
-    const saved = await saveFinalState(final, context, { mayBeReplaced: false });
-    await machines.write({ ...outdated, usersIn: saved.record.undo });
+  const { member, authentication, copy } = found;
+  const left = members.slice(members.indexOf(member)).filter(isReadable);
+  const size = context.savedMembers?.length || context.cluster.members.length;
+  const isCurrent = planned.isCurrent || left.length >= quorum(size);
+  return {
+    present: { authentication, revision: member.database.revision ?? 0, isCurrent, isProtected },
+    isAhead,
+    copy,
+  };
+}
+
+/** Enabling authentication does not raise the revision of the users. */
+const hasLaterUsers = ({ authRevision }: StoppedMember, seen: Authentication | undefined): boolean =>
+  authRevision !== undefined && (seen?.isEnabled !== true || authRevision > seen.revision);
+
+const isReadable = ({ database, authRevision }: MemberWithData): boolean =>
+  (database.revision ?? authRevision) !== undefined;
+
+/** Reads the users of the first database whose users are not damaged. */
+async function readNewest(
+  members: readonly MemberWithData[],
+  record: Restore,
+  context: Context,
+): Promise<{ member: MemberWithData; authentication: Authentication; copy: DatabaseCopy } | undefined> {
+  const { io } = context;
+  let failed: { member: MemberWithData; cause: unknown } | undefined;
+
+  for (const member of members) {
+    // An older database could bring back a deleted user.
+    if (failed !== undefined && byAge(failed.member, member) !== 0) break;
+
+    const { database } = member;
+    const file = io.temporaryFile(context);
+    try {
+      await copyDatabase(record, database, file, context);
+      const authentication = await io.readAuthentication(file).catch((error: unknown) => {
+        throw new DamagedSnapshotError(labelOf(database), reasonOf(error));
+      });
+      return { member, authentication, copy: { database, file } };
+    } catch (cause) {
+      io.rmSync(file, { force: true });
+      context.signal.throwIfAborted();
+      if (cause instanceof DamagedSnapshotError) context.onLine(`warning: ${cause.message}`);
+      else failed = { member, cause };
+    }
   }
-  throw new ExternalError("the users or roles changed while the members were stopping", {
-    remedy: "the next run keeps that change",
+  if (failed === undefined) return undefined;
+
+  const error = explainFileError(`cannot copy ${labelOf(failed.member.database)}`, failed.cause);
+  if (!(error instanceof CdktfEtcdError)) throw error;
+  throw new ExternalError(`cannot read the present users: ${error.message}`, {
+    remedy: [error.remedy, WITH_USERS].filter(Boolean).join("\n"),
+    cause: error,
   });
 }

@@ -17,6 +17,17 @@ export const hasMixedData = (record: Restore | undefined): boolean =>
 export const hasReplacedUsers = (record: Restore): boolean =>
   (record.phase === "done" || hasMixedData(record)) && record.replacesUsers !== false;
 
+/** Whether members may have users that an unfinished restore has brought. These do not count as the present ones. */
+export const hasForeignUsers = (record: Restore | undefined): boolean =>
+  hasMixedData(record) && record?.replacesUsers !== false;
+
+/** Returns the name of the backup with the users from before an unfinished restore; undefined if none has them. */
+export function earlierUsersIn(record: Restore | undefined): string | undefined {
+  if (record === undefined || !hasMixedData(record)) return undefined;
+  // If the restore replaces an unfinished one, its own undo has the data of that restore.
+  return record.usersIn ?? (record.replacesUnfinished === true ? record.firstUndo : record.undo);
+}
+
 /** Whether a restore of `backup` would continue the pending one, or begin it again. */
 export const resumes = (backup: BackupFacts, last: Restore | undefined): boolean =>
   isPending(last) && isSameBackup(last.backup, backup);

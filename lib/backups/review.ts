@@ -1,6 +1,5 @@
 /** What `restore` checks and prints before it asks for confirmation. */
 import type { ClusterState } from "../changes/cluster-state";
-import { managedUsers } from "../changes/member-users";
 import type { TimeLimit } from "../changes/time-limit";
 import type { Cluster } from "../cluster/cluster";
 import { effectiveSettings } from "../cluster/settings";
@@ -10,15 +9,19 @@ import { commandFor, quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
 import { counted, joinAnd } from "../common/messages";
 import { formatTime } from "../common/time";
-import { planAccess, type AccessPlan, type PresentAccess } from "./access";
+import { planAccess, type AccessPlan, type BackupAccess, type PresentAccess } from "./access";
 import { alarmsIn } from "./alarms";
-import { readAuthentication, type Authentication } from "./auth-buckets";
-import { describeChanges, describeLockout, rootsWithPassword, type Operator } from "./authentication";
+import type { Operator } from "./authentication";
 import type { Backup, BackupFacts, Restore, RestoreMachines } from "./backup";
 import { drill } from "./drill";
+import { USERS_IO, usersThatCount } from "./late-users";
 import { readPresentState, type PresentState } from "./present-state";
-import { defragment, requireTemporarySpace, type Snapshot } from "./snapshot-file";
+import { hasForeignUsers, isPending } from "./restore-record";
+import { reviewAccess, type RestoredUsers } from "./review-access";
+import { defragment, type Snapshot } from "./snapshot-file";
 import type { BackupContext, SourceMember } from "./take";
+import { requireTemporarySpace } from "./temporary-space";
+import type { UndoContext } from "./undo";
 
 export interface RestoreContext extends BackupContext, TimeLimit {
   readonly cluster: Cluster;
@@ -40,125 +43,105 @@ export interface RestoreContext extends BackupContext, TimeLimit {
   readonly confirm: () => Promise<void>;
 }
 
-export interface RestoredUsers {
-  /**
-   * Checks the etcd users before a restore, and prints which applications will lose access.
-   *
-   * @param users those that stay, or otherwise those of the backup
-   * @throws if an application's user seems to have a name that cdktf-etcd needs for `auth: true`, such as `operator`
-   */
-  review(
-    users: Authentication,
-    plan: Pick<Restore, "keepsUsers" | "keepsAuth">,
-    present?: Authentication,
-  ): Promise<void>;
-  /** Creates the users that the members or `auth: true` need, if the restored cluster lacks them. */
-  apply(): Promise<void>;
-  /**
-   * Prints commands that fix etcd's users after a restore has reverted them, e.g. to give an application its access
-   * back, or to delete the user of a removed member.
-   */
-  advise(): void;
-}
-
 export interface Source {
   readonly snapshot: Snapshot;
   readonly facts: BackupFacts | Backup;
 }
 
-export interface Review extends Source, Pick<PresentState, "whyUnreachable"> {
-  /** The cluster's revision before the restore, or 0 if it cannot be read. */
-  readonly presentRevision: number;
+export interface Review extends Source {
+  readonly inBackup: BackupAccess;
+  /** What the running members have shown. */
+  readonly shown: PresentState;
+  /** The users that count as the present ones. */
+  readonly present: PresentAccess;
   readonly access: AccessPlan;
 }
 
+/** The file and etcd operations of the review, grouped so that simulation tests can replace them. */
+export const REVIEW_IO = {
+  ...USERS_IO,
+  requireTemporarySpace,
+  fitIntoQuota,
+  drill,
+  readPresentState,
+  alarmsIn,
+};
+
+/** A restore can bring back a released lock, whose lease its former holder still renews, and can drop a held one. */
+const LOCK_WARNING =
+  "warning: after the restore, restart clients that use locks or elections; for Patroni, see docs/patroni.md";
+
 /**
  * Checks that a backup can be restored to this cluster, and prints what would change. Returns the snapshot to restore,
- * which may have been defragmented, the cluster's current revision, and the users that the members will get.
+ * which may have been defragmented, the cluster's present state, and the users that the members will get.
  */
 export async function review(
   { snapshot: original, facts }: Source,
   last: Restore | undefined,
-  context: RestoreContext,
+  context: UndoContext & { readonly io: typeof REVIEW_IO },
 ): Promise<Review> {
-  const { cluster, onLine, withoutUndo } = context;
-  const undoBytes = (databaseBytes = 0): number => (withoutUndo ? 0 : databaseBytes);
-  requireTemporarySpace(undoBytes(context.machines.databaseBytes), original);
-  const snapshot = await fitIntoQuota(original, context);
-  const { keys } = await drill(snapshot, context);
-  onLine(`checked ${snapshot.label}: revision ${snapshot.revision}, ${counted(keys, "key")}`);
+  const { io, onLine, withoutUndo } = context;
+  io.requireTemporarySpace(withoutUndo ? 0 : context.machines.databaseBytes, original.sizeBytes);
+  const snapshot = await io.fitIntoQuota(original, context);
+  const { revision, sizeBytes } = snapshot;
+  const { keys } = await io.drill(snapshot, context);
+  onLine(`checked ${snapshot.label}: revision ${revision}, ${counted(keys, "key")}`);
 
   context.onStep?.("reading the present state");
-  const { member, whyUnreachable, ...present } = await readPresentState(facts, last, context);
-  const inBackup = await readAuthentication(snapshot.file);
+  const { kind } = facts;
+  const shown = await io.readPresentState({ kind, sizeBytes }, last, context);
+  const present = await usersThatCount(shown, last, context);
+  const inBackup = { kind, revision, authentication: await io.readAuthentication(snapshot.file) };
   const access = planAccess(inBackup, present, last, context);
-  requireTemporarySpace(undoBytes(member?.sizeBytes), snapshot);
 
-  const [defined, restored] = [cluster.members, context.machines.members ?? cluster.members].map((members) =>
-    joinAnd(members.map(({ name }) => name).toSorted()),
-  );
-  onLine(`this stops cluster ${labelOf(cluster)}, and replaces the data of ${restored}`);
-  if (defined !== restored) {
-    onLine(`to change the members to ${defined}, run ${quotedCommand("up")} afterwards`);
-  }
-
-  onLine(`will be lost: ${describeLoss({ ...facts, revision: snapshot.revision }, member, last)}`);
-  if (withoutUndo) onLine("warning: no undo is saved; the present data stays in the old data directories");
-  if (member?.hasQuorum === false && member.revision > snapshot.revision) {
-    onLine(
-      `${member.name} has newer data; to keep it, first run \`${commandFor("backup take")} --without-quorum\``,
-    );
-  }
-
-  for (const type of await alarmsIn(snapshot)) {
+  describeData({ ...facts, revision }, shown.members[0], last, context).forEach((line) => onLine(line));
+  for (const type of await io.alarmsIn(snapshot)) {
     const risk = type === "CORRUPT" ? "its data may be wrong" : "writes were rejected at that time";
     onLine(`warning: this backup was taken during the alarm ${type}, so ${risk}`);
   }
+  onLine(LOCK_WARNING);
 
-  await reviewAccess(access, inBackup, present, context);
-  return { snapshot, facts, presentRevision: member?.revision ?? 0, access, whyUnreachable };
+  const mayFindUsers =
+    !present.isCurrent &&
+    context.withUsers !== true &&
+    !hasForeignUsers(last) &&
+    context.savedMembers?.length !== 0;
+  if (mayFindUsers && access.keepsUsers !== true) {
+    onLine(
+      "users, roles and passwords stay if the members' databases have their own; otherwise, this applies:",
+    );
+  }
+  await reviewAccess(access, inBackup.authentication, present.authentication, context);
+  return { snapshot, facts, inBackup, shown, present, access };
 }
 
-/**
- * Prints what the restore does to the users. If they stay, it prints how those of the backup differ.
- *
- * @throws {UsageError} if no administrator could log in afterwards
- */
-async function reviewAccess(
-  access: AccessPlan,
-  inBackup: Authentication,
-  { authentication: present, isCurrent }: PresentAccess,
-  { cluster, savedMembers, users, operator, onLine }: RestoreContext,
-): Promise<void> {
-  const { restored, keepsUsers, keepsAuth, withUsers } = access;
-  if (restored.isEnabled && cluster.tls === undefined && rootsWithPassword(restored).length === 0) {
-    throw new UsageError("without TLS, no administrator could log in to the restored cluster", {
-      remedy: `remove tls: false. To turn TLS off, first set auth: false, run ${quotedCommand("up")}, and take a new backup`,
-    });
+/** Returns the lines of the plan about the members and their keys. */
+function describeData(
+  backup: BackupFacts,
+  member: SourceMember | undefined,
+  last: Restore | undefined,
+  { cluster, machines, withoutUndo }: RestoreContext,
+): string[] {
+  const [defined, restored] = [cluster.members, machines.members ?? cluster.members].map((members) =>
+    joinAnd(members.map(({ name }) => name).toSorted()),
+  );
+  const lines = [`this stops cluster ${labelOf(cluster)}, and replaces the data of ${restored}`];
+  if (defined !== restored) {
+    lines.push(`to change the members to ${defined}, run ${quotedCommand("up")} afterwards`);
   }
 
-  if (keepsUsers === true) {
-    const managed = managedUsers(inBackup.isEnabled ? cluster : { ...cluster, auth: true });
-    const changes = describeChanges(present, { ...inBackup, isEnabled: true }, managed, "would");
-    onLine(`users, roles and passwords stay as they are${changes.length > 0 ? "; with --with-users:" : ""}`);
-    changes.forEach((line) => onLine(`  ${line}`));
-  } else {
-    if (keepsAuth === true && !inBackup.isEnabled && cluster.clients === undefined) {
-      onLine(
-        `warning: this backup has no authentication, but the members start with it, so each application needs ${quotedCommand("grant")}`,
-      );
-    }
-    if (!isCurrent && withUsers !== true && inBackup.isEnabled && savedMembers?.length !== 0) {
-      onLine(
-        `warning: without a quorum, the users of the backup replace the present ones; if the members are only stopped, first run ${quotedCommand("up")}`,
-      );
-    }
-    describeChanges(present, restored, managedUsers(cluster)).forEach((line) => onLine(line));
+  lines.push(`will be lost: ${describeLoss(backup, member, last)}`);
+  if (member?.hasQuorum === true && !isPending(last)) {
+    lines.push("to get back only some keys, with no outage and no loss, use --prefix");
   }
-
-  await users?.review(keepsUsers === true ? restored : inBackup, access, present);
-  const lockout = describeLockout(present, restored, operator());
-  if (lockout !== undefined) onLine(lockout);
+  if (withoutUndo)
+    {lines.push("warning: no undo is saved; the present data stays in the old data directories");}
+  if (member?.hasQuorum === false && member.revision > backup.revision) {
+    lines.push(
+      `${member.name} has newer data; to keep it, first run \`${commandFor("backup take")} --without-quorum\``,
+    );
+  }
+  return lines;
 }
 
 /**

@@ -1,6 +1,13 @@
 /** Chooses the revision of a restored cluster. It must exceed all that clients have seen, or they miss changes. */
 import { ExternalError } from "../common/errors";
-import { backupName, MAX_REVISION, type Backup, type Restore } from "./backup";
+import {
+  backupName,
+  MAX_REVISION,
+  parseBackupName,
+  type Backup,
+  type OldDatabase,
+  type Restore,
+} from "./backup";
 import type { RestoreContext, Review } from "./review";
 
 /**
@@ -48,10 +55,11 @@ export function canBeExceeded(revision = 0): boolean {
  * @throws {ExternalError} if the revision is too close to the 15-digit limit of backup file names
  */
 export async function chooseRevision(
-  { snapshot, presentRevision }: Review,
+  { snapshot, shown }: Review,
   last: Restore | undefined,
   { store, onLine }: RestoreContext,
 ): Promise<number> {
+  const presentRevision = shown.revision;
   const backups = await store.list();
   const ofLastRestore = last === undefined ? 0 : highestSeenBy(last, backups);
   const known = Math.max(presentRevision, ofLastRestore, snapshot.revision);
@@ -89,4 +97,22 @@ function highestSeenBy(restore: Restore, backups: readonly Backup[]): number {
 /** Returns the highest revision among `items`, or 0. Works for lists too long to spread into `Math.max`. */
 function highestRevision(items: readonly { readonly revision?: number | undefined }[]): number {
   return items.reduce((highest, { revision = 0 }) => Math.max(highest, revision), 0);
+}
+
+/**
+ * Throws unless the restored cluster would start at a higher etcd revision than the data that it replaces. Returns
+ * `record` unchanged.
+ */
+export function requireHigherRevision(record: Restore, databases: readonly OldDatabase[] = []): Restore {
+  const undo = parseBackupName(record.undo ?? "");
+  const ahead = [undo, ...databases].find((found) => (found?.revision ?? 0) >= record.revision);
+  if (ahead === undefined) return record;
+
+  const { member, revision } = ahead;
+  const message = `${member} is at revision ${revision}, which is higher than expected`;
+  // The revision must not move backward. The user can rerun the restore, which then tries a higher revision.
+  if (canBeExceeded(revision)) throw new ExternalError(message);
+  throw new ExternalError(message, {
+    remedy: `this revision may be forged; before you restore again, make sure that ${member} is stopped, and move its data directory aside`,
+  });
 }

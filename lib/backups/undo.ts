@@ -8,21 +8,22 @@ import { minorVersion, PINNED_RELEASES } from "../cluster/etcd-release";
 import { addToRunContext, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { reasonOf } from "../common/messages";
-import { backupName, parseBackupName, type OldDatabase, type Restore } from "./backup";
-import { restoreCommand } from "./restore-record";
+import { backupName, parseBackupName, type Backup, type OldDatabase, type Restore } from "./backup";
+import type { PresentState } from "./present-state";
+import { hasMixedData, restoreCommand } from "./restore-record";
 import type { RestoreContext } from "./review";
 import {
-  checkSnapshot,
   DamagedSnapshotError,
   explainFileError,
   isNewerThanTools,
   temporaryFile,
+  type Snapshot,
 } from "./snapshot-file";
-import { backupTime, sourceMembers, storeSnapshot, takeBackup } from "./take";
+import { backupTime, checkAndStore, sourceMembers, takeBackup, type SourceMember } from "./take";
 import { UndoError } from "./undo-error";
 
 /** The file and etcd operations of the pre-restore backup, grouped so that simulation tests can replace them. */
-export const UNDO_IO = { temporaryFile, rmSync, checkSnapshot, storeSnapshot, sourceMembers, takeBackup };
+export const UNDO_IO = { temporaryFile, rmSync, checkAndStore, sourceMembers, takeBackup };
 export type UndoContext = RestoreContext & { readonly io: typeof UNDO_IO };
 
 /**
@@ -62,7 +63,9 @@ export function newerThan({ undo, corrupt }: RunningState, databases: readonly O
     .sort((a, b) => rankOf(b) - rankOf(a));
 }
 
-export const hasUnsaved = ({ unsaved = [] }: Restore): boolean => unsaved.length > 0;
+/** Whether data that a restore has replaced is in no backup yet. Until it moves data, the members still own theirs. */
+export const hasUnsaved = (record: Restore): boolean =>
+  (record.phase === "done" || hasMixedData(record)) && (record.unsaved ?? []).length > 0;
 
 /**
  * Wraps a failure of the pre-restore backup in an {@link UndoError}, so that the user is offered `--without-undo`.
@@ -98,26 +101,75 @@ async function sourcesAfterStall(client: ClusterClient, { io, signal, onLine }: 
   }
 }
 
-export async function saveRunningState(context: UndoContext): Promise<RunningState> {
-  const saving = context.withClient(async (client) => {
-    const [member, ...others] = await sourcesAfterStall(client, context);
-    const corrupt = member.isSuspect ? [] : others.flatMap(({ name, isSuspect }) => (isSuspect ? name : []));
-
-    try {
-      const name = backupName(await context.io.takeBackup(member, "before-restore", context));
-      context.onLine(`saved the present state as ${name}`);
-      return { undo: name, corrupt, isCurrent: member.hasQuorum };
-    } catch (error) {
-      // Damage may be the reason for the restore, and a login with a password needs a quorum.
-      const isExpected =
-        error instanceof DamagedSnapshotError || (error instanceof EndpointProblem && !member.hasQuorum);
-      if (!isExpected) throw error;
-      context.onLine(`warning: cannot save the state of ${member.name}: ${error.message}`);
-      return { corrupt };
+/** Backs up a running member. It uses the snapshot from which the plan has read the users, if that was kept. */
+export async function saveRunningState(
+  { members, download }: PresentState,
+  context: UndoContext,
+): Promise<RunningState> {
+  const { io } = context;
+  try {
+    if (download === undefined) {
+      return await context.withClient(async (client) =>
+        saveFirstOf(await sourcesAfterStall(client, context), context, (member) =>
+          io.takeBackup(member, "before-restore", context),
+        ),
+      );
     }
-  });
-  return saving.catch((cause: unknown) => {
+
+    const { file, time } = download;
+    return await saveFirstOf(members, context, ({ name, release }) => {
+      const facts = { kind: "before-restore", time, member: name, release } as const;
+      return io.checkAndStore(file, `the snapshot of ${name}`, () => facts, context);
+    });
+  } catch (cause) {
     throw undoError(cause);
+  } finally {
+    if (download !== undefined) io.rmSync(download.file, { force: true });
+  }
+}
+
+async function saveFirstOf(
+  members: readonly SourceMember[],
+  { onLine }: UndoContext,
+  save: (member: SourceMember) => Promise<Backup | undefined>,
+): Promise<RunningState> {
+  const member = members[0]!;
+  const corrupt = member.isSuspect ? [] : members.flatMap(({ name, isSuspect }) => (isSuspect ? name : []));
+
+  try {
+    const name = backupName((await save(member))!);
+    onLine(`saved the present state as ${name}`);
+    return { undo: name, corrupt, isCurrent: member.hasQuorum };
+  } catch (error) {
+    // Damage may be the reason for the restore, and a login with a password needs a quorum.
+    const isExpected =
+      error instanceof DamagedSnapshotError || (error instanceof EndpointProblem && !member.hasQuorum);
+    if (!isExpected) throw error;
+    onLine(`warning: cannot save the state of ${member.name}: ${error.message}`);
+    return { corrupt };
+  }
+}
+
+/** A stopped member's database in the temporary folder. */
+export interface DatabaseCopy {
+  readonly database: OldDatabase;
+  readonly file: string;
+}
+
+export const labelOf = ({ member }: OldDatabase): string => `the database of ${member}`;
+
+/** @throws {DamagedSnapshotError} if the member's disk cannot read the database */
+export async function copyDatabase(
+  record: Restore,
+  database: OldDatabase,
+  file: string,
+  { machines, onStep }: UndoContext,
+): Promise<void> {
+  onStep?.(`copying ${labelOf(database)}`);
+  await machines.copyOldDatabase(record, database, file).catch((error: unknown) => {
+    throw READ_ERROR.test(reasonOf(error))
+      ? new DamagedSnapshotError(labelOf(database), reasonOf(error))
+      : error;
   });
 }
 
@@ -139,15 +191,16 @@ interface FinalState {
  * lose their last writes.
  *
  * @param options.mayBeReplaced set to false if no member has switched to the restored data yet
+ * @param options.copy a database that need not be copied again
  * @returns the restore's updated progress, and the error if the backup failed
  * @throws only if the command is interrupted
  */
 export async function saveFinalState(
   { unsaved = [], ...record }: Restore,
   context: UndoContext,
-  { mayBeReplaced = true } = {},
+  { mayBeReplaced = true, copy }: { mayBeReplaced?: boolean; copy?: DatabaseCopy | undefined } = {},
 ): Promise<FinalState> {
-  const { io, machines } = context;
+  const { io } = context;
   let { undo } = record;
   const isMissing = (database: OldDatabase): boolean => rankOf(database) > revisionOf(undo);
   const failedCopies = new Map<OldDatabase, unknown>();
@@ -158,26 +211,29 @@ export async function saveFinalState(
 
   for (const database of unsaved) {
     if (!isMissing(database)) break;
-    const label = `the database of ${database.member}`;
-    const file = io.temporaryFile(context);
-    try {
-      context.onStep?.(`copying ${label}`);
-      await machines.copyOldDatabase(record, database, file).catch((error: unknown) => {
-        if (READ_ERROR.test(reasonOf(error))) throw new DamagedSnapshotError(label, reasonOf(error));
-        failedCopies.set(database, error);
-        throw error;
-      });
-
-      const snapshot = await io.checkSnapshot(file, label, context);
-      if (snapshot.revision <= revisionOf(undo)) continue;
+    const label = labelOf(database);
+    const factsOf = ({ revision, version }: Snapshot) => {
+      if (revision <= revisionOf(undo)) return undefined;
       // Without an old data directory, the machine has sent the restored data.
-      if (mayBeReplaced && snapshot.revision >= record.revision) {
+      if (mayBeReplaced && revision >= record.revision) {
         throw new DamagedSnapshotError(label, "its old data directory is missing");
       }
+      const release = releaseOf(undo, version, context);
+      return { kind: "before-restore", time: backupTime(), member: database.member, release } as const;
+    };
 
-      const release = releaseOf(undo, snapshot.version, context);
-      const facts = { kind: "before-restore", time: backupTime(), member: database.member, release } as const;
-      undo = backupName(await io.storeSnapshot(snapshot, facts, context));
+    const file = copy?.database === database ? copy.file : io.temporaryFile(context);
+    try {
+      if (file !== copy?.file) {
+        await copyDatabase(record, database, file, context).catch((error: unknown) => {
+          if (!(error instanceof DamagedSnapshotError)) failedCopies.set(database, error);
+          throw error;
+        });
+      }
+
+      const saved = await io.checkAndStore(file, label, factsOf, context);
+      if (saved === undefined) continue;
+      undo = backupName(saved);
       context.onLine(`saved the final state of ${database.member} as ${undo}`);
     } catch (error) {
       context.signal.throwIfAborted();
@@ -307,7 +363,6 @@ function howToRestore(
   { replacesUsers }: Restore,
   { cluster, tools, loginOptions }: UndoContext,
 ): string {
-  // With the option, the command also works after the next restore has overwritten this record.
   const run = `run: ${restoreCommand(name, { withUsers: replacesUsers }, loginOptions)}`;
   const { release = tools.release } = parseBackupName(name) ?? {};
   if (!isNewerThanTools(release, tools)) return run;

@@ -1,7 +1,7 @@
 /** The command `restore`. */
 import { existsSync, readFileSync } from "node:fs";
 import type { Operator } from "../backups/authentication";
-import type { Restore } from "../backups/backup";
+import type { Backup, Restore } from "../backups/backup";
 import { dryRunRestore, restore as restoreMembers } from "../backups/restore";
 import type { RestoreRequest } from "../backups/restore-source";
 import type { RestoreContext } from "../backups/review";
@@ -14,6 +14,7 @@ import { commonNameOf } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { labelOf } from "../cluster/traits";
+import { UsageError } from "../common/errors";
 import { withHeartbeat } from "../common/heartbeat";
 import { quoteForShell } from "../common/messages";
 import { clientUrls, withEndpoints } from "../connection/connect";
@@ -47,7 +48,7 @@ export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "loc
   readonly from?: string | readonly string[] | undefined;
   /**
    * Also restore the users, roles and passwords of the backup.
-   * @default - only if authentication is off, the quorum is lost, or the cluster has had no users of its own
+   * @default - only if the members' databases have no users of their own: see docs/backups.md
    */
   readonly withUsers?: boolean | undefined;
   /**
@@ -67,7 +68,14 @@ export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "loc
   readonly timeout?: string | undefined;
 }
 
-export interface RestoreResult extends Restore, Pick<UpResult, "verification" | "nextSteps"> {}
+export interface RestoreResult extends Pick<UpResult, "verification" | "nextSteps"> {
+  /** The backup that was restored. A file is first added to the cluster's backups. */
+  readonly backup: Backup;
+  /** The revision at which the restored cluster has started. */
+  readonly revision: number;
+  /** The options with which `restore` undoes this one; undefined if no data was saved. */
+  readonly undo: { readonly from: string; readonly withUsers: boolean } | undefined;
+}
 
 /**
  * Restores all members from a backup, or continues an interrupted restore, and then verifies the cluster. The members'
@@ -84,6 +92,14 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
     const record = await restoreMembers(request, last, context);
     const nextSteps = savedMembers === undefined ? [] : afterMove(cluster, savedMembers);
 
+    const { backup, revision, undo: from, replacesUsers: withUsers = true } = record;
+    const result = {
+      backup,
+      revision,
+      undo: from === undefined ? undefined : { from, withUsers },
+      nextSteps,
+    };
+
     // The verification shows its own progress.
     context.onStep?.();
     io.onLine("verifying the cluster");
@@ -92,9 +108,9 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
 
     const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};
     const denied = results.find(({ permanent }) => permanent);
-    if (denied === undefined) return { ...record, nextSteps, verification };
+    if (denied === undefined) return { ...result, verification };
     io.onLine(`warning: cluster ${labelOf(cluster)} is not verified: ${denied.reason}`);
-    return { ...record, nextSteps };
+    return result;
   });
 }
 
@@ -115,6 +131,13 @@ async function withRestore<T>(
   io: Io,
   work: (request: RestoreRequest, last: Restore | undefined, context: RestoreContext) => Promise<T>,
 ): Promise<T> {
+  // Without types, a program could otherwise lose all other keys.
+  if (["prefix", "overwrite"].some((name) => Reflect.get(options, name) !== undefined)) {
+    throw new UsageError("restore() replaces all keys, and takes neither prefix nor overwrite", {
+      remedy: "call restorePrefix()",
+    });
+  }
+
   const [first, ...others] = [from].flat();
   const source = first === undefined ? queryOf(options) : sourceOf([first, ...others] as const);
   const request = { ...source, startOver };
@@ -180,7 +203,9 @@ function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
 }
 
 /** Returns the options of this run that a suggested `restore` needs as well, as words for a shell. */
-function optionsToRepeat(options: RestoreOptions): Pick<RestoreContext, "loginOptions" | "otherOptions"> {
+export function optionsToRepeat(
+  options: RestoreOptions,
+): Pick<RestoreContext, "loginOptions" | "otherOptions"> {
   const { machine, user, cert, key, callTimeout, timeout } = options;
   const wordsOf = (values: Record<string, string | undefined>): string[] =>
     Object.entries(values).flatMap(([name, value]) => (value ? [`--${name}`, quoteForShell(value)] : []));

@@ -1,7 +1,7 @@
 import { isAuthEnabled, readAuthRevision, usersWithPassword } from "../../access/users";
-import type { Authentication } from "../../backups/auth-buckets";
-import { presentAuthentication } from "../../backups/authentication";
-import { withTemporaryFolder } from "../../backups/snapshot-file";
+import { readAuthentication, type Authentication } from "../../backups/auth-buckets";
+import { saveSnapshotOf } from "../../backups/save-snapshot";
+import { temporaryFile, withTemporaryFolder } from "../../backups/snapshot-file";
 import type { MemberClient } from "../../client";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
@@ -29,9 +29,11 @@ export class PasswordFinder {
 
   private async download(member: MemberClient): Promise<Authentication> {
     const { signal, onLine } = this.progress;
-    const saved = await withTemporaryFolder((folder) =>
-      presentAuthentication({ client: member, hasQuorum: true }, { folder, signal, onLine }),
-    );
+    const saved = await withTemporaryFolder(async (folder) => {
+      const file = temporaryFile({ folder });
+      await saveSnapshotOf(member, file, { signal, onLine });
+      return readAuthentication(file).catch(() => undefined);
+    });
     if (saved !== undefined) return saved;
 
     throw new ExternalError(`cannot read the users in the database of ${member.endpoint.label}`, {

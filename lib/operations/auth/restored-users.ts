@@ -4,7 +4,7 @@ import { etcdctlCommand } from "../../access/revocation";
 import { ROOT } from "../../access/users";
 import type { Authentication } from "../../backups/auth-buckets";
 import { isRootIn, listOf } from "../../backups/authentication";
-import type { RestoredUsers } from "../../backups/review";
+import type { RestoredUsers } from "../../backups/review-access";
 import type { BackupContext } from "../../backups/take";
 import { conflictOf, managedUsers, memberUsers, updateUsers } from "../../changes/member-users";
 import type { Cluster } from "../../cluster/cluster";
@@ -21,14 +21,11 @@ import { grantOptionsFor, passwordCommands } from "./grant-commands";
 
 /**
  * Warning that clients that log in with a password must restart after a restore. Their requests hang otherwise, because
- * etcd waits to reach the Raft index in their old auth token, and a restore resets the index. A restore can also
- * bring back a released lock, whose lease its former holder still renews.
+ * etcd waits to reach the Raft index in their old auth token, and a restore resets the index.
  *
  * @see `isValidSimpleToken` in https://github.com/etcd-io/etcd/blob/release-3.6/server/auth/simple_token.go
  */
-const RESTART_WARNING =
-  "warning: after the restore, restart clients that log in with a password, or use locks or elections; " +
-  "for Patroni, see docs/patroni.md";
+const RESTART_WARNING = "warning: after the restore, restart clients that log in with a password";
 
 /** The plan of a restore has shown its users, and who is locked out. */
 const ALREADY_CONFIRMED: AuthRequest = { isNew: false, review: () => undefined };
@@ -44,6 +41,8 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
     async review(state, { keepsUsers = false, keepsAuth = false }, before) {
       const { isEnabled, users } = state;
       if (!keepsUsers) refuseConflicts(state, cluster);
+      commands = [];
+      hasPasswords = false;
 
       const { clients } = cluster;
       appliesClients = clients !== undefined && !keepsUsers;
@@ -57,7 +56,7 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
       returningRoots = [...users.keys()].filter(
         (name) => !keepsUsers && isRootIn(state, name) && !isRootIn(before, name) && !known.includes(name),
       );
-      if (!isEnabled && !keepsAuth && !keepsUsers) return;
+      if (!isEnabled && !keepsAuth) return;
 
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
       const leaves = keepsUsers || appliesClients ? [] : lockedOut(cluster, [...users.keys()], withPassword);

@@ -1,11 +1,11 @@
 import type { Restore } from "../../backups/backup";
-import { RESTORE_KEYS } from "../../cluster/bucket";
 import { parseOutputs, type ClusterOutputs } from "../../cluster/outputs";
 import { ExternalError } from "../../common/errors";
 import type { Io } from "../../project/io";
 import { outputsFrom } from "../../project/outputs-file";
 import type { OpenOptions } from "../target";
 import { BucketClient, type BucketAddress } from "./backups/bucket-client";
+import { readRestore } from "./backups/restore-machines";
 import { BucketLock } from "./lock";
 
 /** Holds what a command on AWS must release when it ends: the cluster's lock, temporary folders, and tunnels. */
@@ -65,8 +65,7 @@ export class AwsSession {
     const { bucket, io } = this;
     if (bucket === undefined) return undefined;
     try {
-      const found = await new BucketClient(bucket, io.signal).readJson(RESTORE_KEYS.record);
-      return found?.value as Restore | undefined;
+      return await readRestore(new BucketClient(bucket, io.signal));
     } catch (error) {
       // A run without the lock may have no bucket, or no credentials for it.
       if (!(error instanceof ExternalError) || this.lock !== undefined) throw error;

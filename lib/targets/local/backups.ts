@@ -23,7 +23,9 @@ import {
   type BackupStore,
   type Restore,
 } from "../../backups/backup";
+import { CHUNK_BYTES, WRITE_OPTIONS } from "../../backups/chunks";
 import { missingDataProblem } from "../../backups/empty-cluster";
+import { DELETE_RECORD, parseRestore } from "../../backups/restore-schema";
 import { parseJson } from "../../common/parse-json";
 import { makePrivateFolder } from "../../common/private-folder";
 import { flushLargeFile, flushToDisk, replaceFile } from "../../common/replace-file";
@@ -82,7 +84,10 @@ export class LocalBackupStore implements BackupStore {
 /** Copies a file from the byte offset `start`. Fails if `from` is a symbolic link, or if `to` exists. */
 export async function copy(from: string, to: string, start = 0): Promise<void> {
   const fd = openSync(from, constants.O_RDONLY | constants.O_NOFOLLOW);
-  await pipeline(createReadStream(from, { fd, start }), createWriteStream(to, { flags: "wx", mode: 0o600 }));
+  await pipeline(
+    createReadStream(from, { fd, start, highWaterMark: CHUNK_BYTES }),
+    createWriteStream(to, { ...WRITE_OPTIONS, flags: "wx" }),
+  );
 }
 
 export const preparedDirOf = (stateDir: string): string => join(stateDir, "restoring");
@@ -97,11 +102,7 @@ const restoreFile = (stateDir: string): string => join(stateDir, "restore.json")
 export function readRestore(stateDir: string): Restore | undefined {
   const file = restoreFile(stateDir);
   if (!existsSync(file)) return undefined;
-  return parseJson(
-    readFileSync(file, "utf8"),
-    file,
-    "delete it; if the last restore was not finished, then run it again",
-  ) as Restore;
+  return parseRestore(parseJson(readFileSync(file, "utf8"), file, DELETE_RECORD), file);
 }
 
 export function writeRestore(stateDir: string, restore: Restore): void {

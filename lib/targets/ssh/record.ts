@@ -4,50 +4,12 @@
  */
 import * as z from "zod";
 import { isDeepStrictEqual } from "node:util";
-import { parseBackupName, type Restore } from "../../backups/backup";
+import { restoreSchema } from "../../backups/restore-schema";
 import { memberAddress } from "../../cluster/addresses";
 import { quorum } from "../../cluster/cluster";
 import { CLUSTER_NAME, dataFolder, HOST_KEY, MEMBER_NAME, SSH_HOST } from "../../cluster/definition";
 import { tryOrUndefined } from "../../common/errors";
 import { tryParseJson } from "../../common/parse-json";
-
-const backupFile = z.string().refine((name) => parseBackupName(name) !== undefined);
-
-const oldDatabase = z.object({
-  member: z.string().regex(MEMBER_NAME),
-  address: memberAddress.optional(),
-  revision: z.int().nonnegative().optional(),
-});
-
-/**
- * Schema of a restore's progress, as saved on the machines. Its strings are tightly restricted, because they end up in
- * paths, shell commands and messages.
- */
-const restoreSchema = z.object({
-  backup: z
-    .object({ id: backupFile, sizeBytes: z.int().nonnegative() })
-    .transform((file) => ({ ...parseBackupName(file.id)!, ...file })),
-  token: z.string().regex(/^\w[\w-]{0,63}$/),
-  members: z.hex(),
-  revision: z.int().nonnegative(),
-  bumpRevision: z.int().nonnegative(),
-  phase: z.enum(["stopping", "switching", "done"]),
-  isCanceled: z.boolean().optional(),
-  time: z.iso.datetime().optional(),
-  lastFinished: backupFile.optional(),
-  withUsers: z.boolean().optional(),
-  keepsUsers: z.boolean().optional(),
-  usersIn: backupFile.optional(),
-  replacesUsers: z.boolean().optional(),
-  keepsAuth: z.boolean().optional(),
-  replacesUnfinished: z.boolean().optional(),
-  undo: backupFile.optional(),
-  liveUndo: backupFile.optional(),
-  withoutUndo: z.boolean().optional(),
-  unsaved: z.array(oldDatabase).readonly().optional(),
-  undoMayLackWrites: z.boolean().optional(),
-  firstUndo: backupFile.optional(),
-} satisfies Record<keyof Restore, z.ZodType>);
 
 /** Schema for an etcd member's ID or name. Text with unusual characters, e.g. a space, is parsed as `"unknown"`. */
 const word = z

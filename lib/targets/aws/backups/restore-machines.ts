@@ -8,6 +8,7 @@ import { randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import { parseRevision, stopStateOf, type Restore, type RestoreMachines } from "../../../backups/backup";
 import { isPending } from "../../../backups/restore-record";
+import { parseRestore } from "../../../backups/restore-schema";
 import { withCompressed, type Snapshot } from "../../../backups/snapshot-file";
 import { UndoError } from "../../../backups/undo-error";
 import { stopLeaderLast } from "../../../changes/stop-all";
@@ -56,8 +57,6 @@ interface Reply {
   /** Whether the restore step failed because the member's disk has no room for a safety backup of its old data. */
   readonly isAboutUndo?: unknown;
   readonly databaseBytes?: unknown;
-  /** Whether etcd runs, in the reply to `ping`. */
-  readonly isRunning?: unknown;
   /** Latest etcd revision in a member's database, if it has one. Reported when the member is stopped for a restore. */
   readonly revision?: unknown;
   /** Revision of the users in that database, if authentication is enabled. */
@@ -69,13 +68,17 @@ interface Reply {
 const POLL_MS = 1000;
 const PING_TIMEOUT_MS = (RESTORE_POLL_SECONDS + 15) * 1000;
 
+export async function readRestore(bucket: BucketClient): Promise<Restore | undefined> {
+  const found = await bucket.readJson(RESTORE_KEYS.record);
+  return found && parseRestore(found.value, bucket.url(RESTORE_KEYS.record));
+}
+
 /**
  * Restores a backup on the members' EC2 instances. Each step is written as a request to the cluster's S3 bucket, which
  * the instances poll, and to which they write their replies.
  */
 export class AwsRestoreMachines implements RestoreMachines {
   databaseBytes = 0;
-  runningMembers = 0;
   private readonly bucket: BucketClient;
   private haveResponded = false;
 
@@ -171,8 +174,7 @@ export class AwsRestoreMachines implements RestoreMachines {
 
   private async discardPrepared(restore: Restore): Promise<void> {
     // Canceling also starts members, which an unfinished restore may have stopped.
-    const last = (await this.bucket.readJson(RESTORE_KEYS.record))?.value as Restore | undefined;
-    if (isPending(last)) return;
+    if (isPending(await readRestore(this.bucket))) return;
 
     await this.collect(await this.send("cancel", restore), PING_TIMEOUT_MS);
     await this.options.checkLock();
@@ -189,8 +191,7 @@ export class AwsRestoreMachines implements RestoreMachines {
 
     const { onLine } = this.io;
     onLine(`waiting for the machines, which check the bucket every ${RESTORE_POLL_SECONDS} s`);
-    const { replies, silent } = await this.collect(await this.send("ping", restore), PING_TIMEOUT_MS);
-    this.runningMembers = [...replies.values()].filter(({ isRunning }) => isRunning === true).length;
+    const { silent } = await this.collect(await this.send("ping", restore), PING_TIMEOUT_MS);
     if (silent.length > 0) {
       onLine(`no response from ${joinAnd(silent)}; checking for lost instances and volumes`);
       this.outputs = await this.options.recreateLost();
