@@ -25,6 +25,8 @@ interface Database {
   readonly descriptor: number;
   readonly pageSize: number;
   readonly meta: Buffer;
+  /** Byte offset at which the last page ends. */
+  readonly endBytes: number;
 }
 
 interface Page {
@@ -135,7 +137,9 @@ function readMeta(descriptor: number): Database {
       .map((start) => readInto(descriptor, Buffer.alloc(META.end), start))
       .filter((one) => isValidMeta(one) && one.readUInt32LE(META.pageSize) === pageSize)
       .sort((a, b) => Number(b.readBigUInt64LE(META.transaction) - a.readBigUInt64LE(META.transaction)));
-    if (meta !== undefined) return { descriptor, pageSize, meta };
+    if (meta === undefined) continue;
+
+    return { descriptor, pageSize, meta, endBytes: Math.min(usedBytes(meta), Number.MAX_SAFE_INTEGER) };
   }
   throw new RangeError("the database has no valid meta page");
 }
@@ -162,11 +166,10 @@ export async function replaceBuckets(
   file: string,
   replaced: Readonly<Record<string, Entries>>,
 ): Promise<void> {
-  const { pageSize, meta, buckets } = withOpenFile(file, (descriptor) => {
+  const { pageSize, meta, endBytes, buckets } = withOpenFile(file, (descriptor) => {
     const database = readMeta(descriptor);
     return { ...database, buckets: copyOf(allBuckets(database)) };
   });
-  const endBytes = usedBytes(meta);
   let pageCount = meta.readBigUInt64LE(META.pageCount);
 
   const pages: Buffer[] = [];
@@ -237,13 +240,14 @@ function* allBuckets(database: Database): Generator<Entry> {
 
 /** Returns the entries of each leaf of a bucket. */
 function leavesOf(database: Database, { value, valueStart }: Entry): Iterable<Entry[]> {
-  const root = Number(value.readBigUInt64LE());
-  if (root !== 0) return leavesBelow({ database, buffers: [] }, root, 0, {});
-
-  const bytes = value.subarray(INLINE_PAGE);
   const id = Math.floor(valueStart / database.pageSize);
-  const page = { id, start: valueStart + INLINE_PAGE, bytes };
-  if (bytes.length < PAGE.elements || typeOf(bytes) !== LEAF_FLAG || contentBytes(page) !== bytes.length) {
+  const isInline = value.length >= INLINE_PAGE + PAGE.elements;
+  const root = isInline || value.length === INLINE_PAGE ? Number(value.readBigUInt64LE()) : undefined;
+  if (root === undefined || isInline !== (root === 0)) throw damaged(id, "has an invalid bucket header");
+  if (!isInline) return leavesBelow({ database, buffers: [] }, root, 0, {});
+
+  const page = { id, start: valueStart + INLINE_PAGE, bytes: value.subarray(INLINE_PAGE) };
+  if (typeOf(page.bytes) !== LEAF_FLAG || contentBytes(page) !== page.bytes.length) {
     throw damaged(id, "has an invalid inline bucket");
   }
   return [entriesOf(page, {})];
@@ -274,7 +278,7 @@ function* leavesBelow(walk: Walk, id: number, depth: number, range: KeyRange): G
 function readPage({ database, buffers }: Walk, id: number, depth: number): Page {
   const { descriptor, pageSize } = database;
   const start = id * pageSize;
-  const roomBytes = Math.min(usedBytes(database.meta), Number.MAX_SAFE_INTEGER) - start;
+  const roomBytes = database.endBytes - start;
   if (roomBytes <= 0) throw damaged(id, "is beyond the last page");
 
   const read = (length: number): Buffer => {

@@ -24,6 +24,8 @@ const REVISION_BYTES = 17;
 const TOMBSTONE_MARK = 0x74;
 /** How much of the bucket is read between two turns of the event loop. */
 const TURN_BYTES = 2 ** 20;
+/** How many keys are added to the result between two turns. */
+const TURN_KEYS = 10_000;
 
 /**
  * Returns the keys that start with `prefix` and exist at the last revision of a database file, sorted by key.
@@ -42,8 +44,7 @@ export async function keysBelow(file: string, prefix: Buffer, signal: AbortSigna
     bytesInTurn += change.key.length + change.value.length;
     if (bytesInTurn >= TURN_BYTES) {
       bytesInTurn = 0;
-      await setImmediate();
-      signal.throwIfAborted();
+      await nextTurn(signal);
     }
 
     const isDeletion = isTombstone(change.key);
@@ -58,10 +59,20 @@ export async function keysBelow(file: string, prefix: Buffer, signal: AbortSigna
     else places.set(name, { hasLease, valueStart, valueBytes });
   }
 
+  const keys: StoredKey[] = [];
   // Latin-1 strings sort like their bytes.
-  return [...places.keys()]
-    .sort()
-    .map((name) => ({ key: Buffer.from(name, "latin1"), ...places.get(name)! }));
+  for (const name of [...places.keys()].sort()) {
+    if (keys.length % TURN_KEYS === 0) await nextTurn(signal);
+
+    const { hasLease, valueStart, valueBytes } = places.get(name)!;
+    keys.push({ key: Buffer.from(name, "latin1"), hasLease, valueStart, valueBytes });
+  }
+  return keys;
+}
+
+async function nextTurn(signal: AbortSignal): Promise<void> {
+  await setImmediate();
+  signal.throwIfAborted();
 }
 
 /**
