@@ -1,15 +1,15 @@
 /** Finds and fetches the backup or file that a restore is asked for. */
-import { statSync } from "node:fs";
+import { rmSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { compareReleases } from "../cluster/etcd-release";
 import { UsageError } from "../common/errors";
-import { parseBackupName, type Restore } from "./backup";
+import { backupName, parseBackupName, type Restore } from "./backup";
 import { findRepetition, findWrongBackup, mistakeError, type Mistake } from "./repeat";
 import { hasMixedData } from "./restore-record";
 import type { Source } from "./review";
 import { selectBackup, type BackupQuery } from "./select";
 import { unpack, type Snapshot } from "./snapshot-file";
-import { backupTime, fetchSnapshot } from "./take";
+import { backupTime, fetchSnapshot, type BackupContext } from "./take";
 import type { completeUndo, UndoContext } from "./undo";
 
 export interface RestoreRequest extends BackupQuery {
@@ -20,8 +20,9 @@ export interface RestoreRequest extends BackupQuery {
 }
 
 /** The file operations that open a backup, grouped so that simulation tests can replace them. */
-export const SOURCE_IO = { fetchSnapshot, unpack };
+export const SOURCE_IO = { fetchSnapshot, unpack, rmSync };
 type Context = UndoContext & { readonly io: typeof SOURCE_IO };
+type FileContext = BackupContext & { readonly io: typeof SOURCE_IO };
 
 /** The first release whose etcdutl has `--bump-revision`. */
 const OLDEST_RELEASE = "3.5.10";
@@ -57,7 +58,8 @@ export async function openSource(
     source = await openFiles(files, context);
   } else {
     const mayRepeat = last !== undefined && (name ?? at) === undefined;
-    const facts = mayRepeat && hasMixedData(last) ? last.backup : await selectBackup(context.store, request);
+    const query = mayRepeat && hasMixedData(last) ? { name: backupName(last.backup) } : request;
+    const facts = await selectBackup(context.store, query);
     if (mayRepeat && !hasMixedData(last)) await refuse(findRepetition(facts, last, context));
     source = { facts, snapshot: await io.fetchSnapshot(facts, context) };
   }
@@ -68,7 +70,15 @@ export async function openSource(
   return source;
 }
 
-async function openFiles(files: readonly [string, ...string[]], context: Context): Promise<Source> {
+/** Fetches the requested backup, without the rules against repeating a restore. */
+export async function fetchSource(request: RestoreRequest, context: BackupContext): Promise<Source> {
+  if (request.files !== undefined) return openFiles(request.files, { ...context, io: SOURCE_IO });
+
+  const facts = await selectBackup(context.store, request);
+  return { facts, snapshot: await fetchSnapshot(facts, context) };
+}
+
+async function openFiles(files: readonly [string, ...string[]], context: FileContext): Promise<Source> {
   const snapshot = await unpackLatest(files, context);
   const { label: file, revision, keys, version = "unknown" } = snapshot;
   const origin = parseBackupName(basename(file)) ?? {
@@ -88,7 +98,7 @@ async function openFiles(files: readonly [string, ...string[]], context: Context
  */
 async function unpackLatest(
   [first, ...others]: readonly [string, ...string[]],
-  context: Context,
+  context: FileContext,
 ): Promise<Snapshot> {
   const { io, onLine } = context;
   let latest = await io.unpack(first, first, context);

@@ -9,6 +9,7 @@ import * as defragmenting from "./defrag";
 import * as stopping from "./down";
 import * as maintenance from "./maintain";
 import * as restoring from "./restore";
+import * as restoringPrefix from "./restore-prefix";
 import * as deploying from "./up";
 
 /**
@@ -26,6 +27,7 @@ export const maintain = operation(maintenance.maintain);
 export const backup = operation(backups.backup);
 export const listBackups = operation(backups.listBackups);
 export const restore = operation(restoring.restore);
+export const restorePrefix = operation(restoringPrefix.restorePrefix);
 
 export type { RollOptions, UpIo, UpOptions, UpResult } from "./up";
 export type { DownOptions, DownResult } from "./down";
@@ -33,9 +35,10 @@ export type { DefragOptions } from "./defrag";
 export type { MaintainIo, MaintainOptions, MaintenanceTask } from "./maintain";
 export type { BackupOptions, TakeOptions } from "./backups";
 export type { RestoreOptions, RestoreResult } from "./restore";
+export type { RestorePrefixOptions, RestorePrefixResult } from "./restore-prefix";
 export type { Verification } from "./verify";
 
-export { backupName, type Backup, type BackupKind, type Restore } from "../backups/backup";
+export { backupName, type Backup, type BackupKind } from "../backups/backup";
 export type { Step, StepKind } from "../changes/compare";
 export type { DefragmentedMember } from "../changes/defragment";
 export type { ClusterOutputs } from "../cluster/outputs";

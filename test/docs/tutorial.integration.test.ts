@@ -1,21 +1,14 @@
 /** The README and the tutorial, one after the other, pasted into zsh, and with the shipped definitions. */
-import { createHash } from "node:crypto";
-import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { parse, stringify } from "yaml";
-import { hostArchitecture } from "../../lib/binaries/etcd-source";
+import { cpSync, readFileSync, symlinkSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CliProject } from "../support/cli";
 import { labProblem } from "../support/lab/image/requirements";
 import { NetworkNamespace } from "../support/network/network-namespace";
-import { createTarball } from "../support/release-server";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "../support/timeouts";
 
 const README = readFileSync("README.md", "utf8");
-const MIRROR = "http://127.0.0.1:8000";
-/** A value with a zero byte, invalid UTF-8 and a final newline. */
-const BINARY = Buffer.from("a\0\xff\n", "latin1");
 
 let project: CliProject;
 /** The definitions have the default ports, which may be in use on this machine. */
@@ -49,18 +42,6 @@ async function follow(block: string, expectedCode = 0): Promise<string> {
 
 /** Without a terminal, `restore` cannot ask. */
 const unattended = (block: string): string => block.replace("cdktf-etcd restore", "$& --yes");
-
-/** Serves etcd's tarball in the network namespace, and returns the settings that select it. */
-async function startMirror(): Promise<Record<string, unknown>> {
-  const tarball = await createTarball(project.etcd);
-  await project.write("etcd.tar.gz", tarball);
-  const script = `http.createServer((_, response) => response.end(fs.readFileSync("etcd.tar.gz")))
-    .listen(${new URL(MIRROR).port}, "127.0.0.1", () => console.log("listening"))`;
-  const server = project.startProgram(namespace.command([process.execPath, "-e", script], project.folder));
-  await vi.waitUntil(() => server.output().includes("listening"), HANG_MS);
-  const sha256 = { [hostArchitecture()!]: createHash("sha256").update(tarball).digest("hex") };
-  return { release: project.etcd.release, sha256, downloadBaseUrl: MIRROR };
-}
 
 /** Lines of an output, without what differs in each run. */
 const linesOf = (text: string): string[] =>
@@ -148,66 +129,15 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
     expect(await follow("cdktf-etcd etcdctl get /app/latest"), "lost write").toContain("kept");
   });
 
-  describe("docs/backups.md: get back only some keys", () => {
-    const [, page = ""] = readFileSync("docs/backups.md", "utf8").split(
-      /^## (?:Get back .*|Restore a file)$/m,
-    );
-    const restore = (): string => unattended(blocksWith("backup get", page)).replace(/ --at \S+/, "");
-    const copy = (key: string): Promise<string> =>
-      follow(blocksWith("KEY=", page).replace("/config/colour", key));
-    const listFiles = "ls . pki .cdktf-etcd .cdktf-etcd/demo.backups";
-    let files: string;
+  test("docs/backups.md: gets back some keys", async () => {
+    const page = readFileSync("docs/backups.md", "utf8");
+    await follow(`cdktf-etcd etcdctl put /shop/cart full; cdktf-etcd etcdctl put /shop/colour green
+      cdktf-etcd backup take
+      cdktf-etcd etcdctl del /shop/cart; cdktf-etcd etcdctl put /shop/colour red`);
 
-    test("restore: gets the real cluster's etcd from its mirror, even with authentication", async () => {
-      const etcd = await startMirror();
-      const realFile = join(project.folder, "etcd-tutorial", "cluster.yaml");
-      const real = parse(readFileSync(realFile, "utf8")) as { etcd?: object };
-      writeFileSync(realFile, stringify({ ...real, etcd: { ...real.etcd, ...etcd } }));
-      await project.write("binary", BINARY);
-      await follow(`cdktf-etcd etcdctl put /config/binary <../binary; cdktf-etcd etcdctl put /config/empty ""
-        cdktf-etcd backup take`);
-      files = await follow(listFiles);
-
-      const [definition = ""] = /(?<=```yaml\n)[^`]*/.exec(page) ?? [];
-      const copied = (page.match(/(?<=`etcd\.)\w+/g) ?? []).map((key) => [key, etcd[key]] as const);
-      await project.write(
-        "etcd-tutorial/old.yaml",
-        definition + stringify({ etcd: Object.fromEntries(copied) }),
-      );
-      const withoutEtcd = `path=(\${path:#${dirname(project.etcd.etcd)}})`;
-      expect(await follow(`${withoutEtcd}\n${restore()}`)).toContain(MIRROR);
-      expect(await follow(blocksWith("--prefix", page))).toContain("/config/colour\nblue\n");
-    });
-
-    test("copy: keeps every byte of a value, and writes nothing if the backup lacks the key", async () => {
-      await follow("for name in binary empty new; do cdktf-etcd etcdctl put /config/$name changed; done");
-      await follow("cdktf-etcd etcdctl del /config/colour");
-      for (const name of ["binary", "colour", "empty"]) await copy(`/config/${name}`);
-      expect(await copy("/config/new")).toContain("/config/new is not in the backup");
-
-      const { kvs } = JSON.parse(await follow("cdktf-etcd etcdctl get /config/ --prefix -w json")) as {
-        kvs: { value?: string }[];
-      };
-      expect(kvs.map(({ value = "" }) => Buffer.from(value, "base64"))).toEqual(
-        [BINARY, "blue", "", "changed"].map((value) => Buffer.from(value)),
-      );
-    });
-
-    test("second paste: does not restore the earlier download", async () => {
-      const tooEarly = unattended(blocksWith("backup get", page)).replace(
-        /(?<=--at )\S+/,
-        "2001-01-01T00:00:00Z",
-      );
-      // Unlike the shell of this test, the user's shell continues after an error.
-      const output = await follow(`set +e\n${tooEarly}`);
-      expect(output).toContain("no backup");
-      expect(output).not.toContain("old-data");
-    });
-
-    test("cleanup: leaves no file, and a healthy cluster", async () => {
-      await follow(blocksWith("down", page));
-      expect(await follow(listFiles)).toBe(files);
-      await follow("cdktf-etcd verify && cdktf-etcd down");
-    });
+    await follow(blocksWith("restore --prefix", page).replaceAll(/--at \S+/g, "--yes"));
+    const values = await follow("cdktf-etcd etcdctl get /shop/ --prefix --print-value-only");
+    expect(values).toContain("full\ngreen\n");
+    await follow("cdktf-etcd down");
   });
 });

@@ -303,7 +303,7 @@ describe("disks", OPTIONS, () => {
 
     const steps = section("docs/recovery.md", "Data of an unknown member");
     // The fourth code span is `--with-users`, which this cluster does not need.
-    const [source, file = "", restore = "", , label, option = ""] = steps
+    const [source, file = "", restore = "", , label, getBack = ""] = steps
       .slice(steps.indexOf("\n1. "))
       .split("`")
       .filter((_, index) => index % 2 === 1);
@@ -315,9 +315,7 @@ describe("disks", OPTIONS, () => {
     expect((await load.check()).problems, "lost write").toEqual([]);
 
     const [, backup = ""] = new RegExp(`${label} (\\S+)`).exec(output) ?? [];
-    const [definition = "", ...commands] = codeBlocks(section("docs/backups.md", "Get back only some keys"));
-    await lab.write("old.yaml", definition);
-    await asOperator(commands.join("").replace(option, backup), "old-data");
+    await asOperator(getBack.replace("PREFIX", "/config/").replace("NAME", backup), "y");
     expect(await etcdctl(lab, "get", "/config/colour"), "lost write").toContain("white");
   });
 });
