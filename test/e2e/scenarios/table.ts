@@ -8,6 +8,7 @@ import type { Member } from "../../support/drivers/driver";
 import { newestRelease } from "../../support/etcd";
 import type { Testbed } from "../../support/testbed";
 import { AUTHENTICATION } from "./authentication";
+import { CLIENT_LOGINS } from "./client-logins";
 import { CLIENTS } from "./clients";
 import { RESTORES } from "./restore";
 import type { Scenario } from "./scenario";
@@ -359,4 +360,5 @@ export const SCENARIOS: readonly Scenario[] = [
   ...AUTHENTICATION,
   ...WATCHES,
   ...CLIENTS,
+  ...CLIENT_LOGINS,
 ];
