@@ -8,6 +8,7 @@ import { quotedCommand } from "../../common/advice";
 import { counted, joinAnd, quoteForShell } from "../../common/messages";
 import {
   checkTogether,
+  failed,
   notApplicable,
   passed,
   permanentFailure,
@@ -36,8 +37,14 @@ export const clients: Check = {
 
     const findings = await settle(audit(member, expected.declared(), expected, context));
     if (findings.ok) return findings.value;
-    if (!isAboutUser(findings.problem.kind)) return [unfinished(findings.problem.message)];
-    return [unfinished("requires a user with the role root", "Use such a user, or --skip clients.")];
+    if (isAboutUser(findings.problem.kind)) {
+      return [unfinished("requires a user with the role root", "Use such a user, or --skip clients.")];
+    }
+
+    const finding = unfinished(findings.problem.message);
+    // A command that applies `clients` relies on this check to report what it could not apply.
+    const isApplying = expected.toleratesUndeclared && !expected.toleratesDifferences;
+    return [isApplying ? failed(finding.reason, finding.remedy) : finding];
   }),
 };
 
