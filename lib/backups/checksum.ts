@@ -1,10 +1,10 @@
 /** Recognizes snapshots of etcd, which may be compressed with gzip, and verifies their checksum. */
 import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { pipeline } from "node:stream";
 import { constants, createGunzip, gunzipSync } from "node:zlib";
 import { readPart } from "../common/read-part";
+import { CHUNK_BYTES, readChunks } from "./chunks";
 
 /** How much of a file is read to recognize its format. */
 const FIRST_BYTES = 4096;
@@ -55,10 +55,12 @@ export async function checksumState(path: string, signal: AbortSignal): Promise<
     const rest = (await stat(path)).size % SECTOR_BYTES;
     if (!isCompressed && rest !== CHECKSUM_BYTES) return rest === 0 ? "no-checksum" : "broken";
 
-    const file = createReadStream(path, { highWaterMark: 2 ** 20, signal });
+    const file = readChunks(path, signal);
     // The iteration reports errors of both streams.
-    const unpacked = isCompressed ? pipeline(file, createGunzip(), () => undefined) : file;
-    return await verifyChecksum(unpacked);
+    const unpacked = isCompressed
+      ? pipeline(file, createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined)
+      : file;
+    return (await hashContent(unpacked)).state;
   } catch (error) {
     signal.throwIfAborted();
     if (isDamagedGzip(error)) return "broken";
@@ -66,21 +68,45 @@ export async function checksumState(path: string, signal: AbortSignal): Promise<
   }
 }
 
-async function verifyChecksum(content: AsyncIterable<Buffer>): Promise<ChecksumState> {
-  const hash = createHash("sha256");
-  let size = 0;
-  /** The last 32 bytes read so far. They are not hashed yet, because the final 32 bytes are the checksum itself. */
-  let last = Buffer.alloc(0);
-  for await (const chunk of content) {
-    const bytes = Buffer.concat([last, chunk]);
-    const end = Math.max(0, bytes.length - CHECKSUM_BYTES);
-    hash.update(bytes.subarray(0, end));
-    last = bytes.subarray(end);
-    size += chunk.length;
+/** The result of hashing an uncompressed snapshot or database file. */
+export interface Checksum {
+  readonly state: ChecksumState;
+  /** The checksum that the database should have. */
+  readonly digest: Buffer;
+}
+
+/** Hashes an uncompressed snapshot or database file, chunk by chunk. */
+export class SnapshotHash {
+  private readonly hash = createHash("sha256");
+  private sizeBytes = 0;
+  /** The last 32 bytes so far. They are not hashed yet, because the final 32 bytes may be the checksum itself. */
+  private last: Buffer = Buffer.alloc(0);
+
+  update(chunk: Buffer): void {
+    this.sizeBytes += chunk.length;
+
+    const isShort = chunk.length < CHECKSUM_BYTES;
+    if (!isShort) this.hash.update(this.last);
+    const bytes = isShort ? Buffer.concat([this.last, chunk]) : chunk;
+    this.hash.update(bytes.subarray(0, -CHECKSUM_BYTES));
+    this.last = bytes.subarray(-CHECKSUM_BYTES);
   }
 
-  if (size % SECTOR_BYTES === 0) return "no-checksum";
-  return hash.digest().equals(last) ? "whole" : "broken";
+  finish(): Checksum {
+    if (this.sizeBytes % SECTOR_BYTES === 0) {
+      return { state: "no-checksum", digest: this.hash.update(this.last).digest() };
+    }
+
+    const digest = this.hash.digest();
+    const isWhole = this.sizeBytes % SECTOR_BYTES === CHECKSUM_BYTES && digest.equals(this.last);
+    return { state: isWhole ? "whole" : "broken", digest };
+  }
+}
+
+export async function hashContent(content: AsyncIterable<Buffer>): Promise<Checksum> {
+  const hash = new SnapshotHash();
+  for await (const chunk of content) hash.update(chunk);
+  return hash.finish();
 }
 
 export const firstBytes = (path: string): Buffer => readPart(path, 0, FIRST_BYTES);

@@ -1,9 +1,10 @@
-import { createWriteStream } from "node:fs";
+import { createWriteStream, writeFileSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { EndpointProblem, openSnapshot, type MemberClient, type MemberRequest } from "../client";
 import { quotedCommand } from "../common/advice";
 import type { StepProgress } from "../common/heartbeat";
 import { humanizeBytes } from "../common/messages";
+import { WRITE_OPTIONS } from "./chunks";
 
 /**
  * Snapshot size from which a download prints "receiving a snapshot". Smaller downloads need no message, because they
@@ -15,13 +16,14 @@ const ANNOUNCED_BYTES = 1_000_000;
  * Streams a member's snapshot to `file`. Times out only if no data arrives for `idleTimeoutMs`. A failure can leave an
  * incomplete file.
  */
-export function saveSnapshotOf(
+export async function saveSnapshotOf(
   member: MemberClient,
   file: string,
   { signal, onLine, onStep }: StepProgress,
   { idleTimeoutMs = 60_000, reportEveryMs = 10_000 } = {},
 ): Promise<void> {
   onStep?.(`waiting for the snapshot of ${member.endpoint.label}`);
+  writeFileSync(file, "", { mode: WRITE_OPTIONS.mode });
 
   const save: MemberRequest<void> = async (etcd, options) => {
     const stream = await openSnapshot(etcd, options);
@@ -52,7 +54,9 @@ export function saveSnapshotOf(
     }
 
     try {
-      await pipeline(stream, blobsOf, createWriteStream(file, { mode: 0o600 }), { signal });
+      // The call is repeated after a rejected token. It must not replace bytes that may be compressed already.
+      const output = createWriteStream(file, { ...WRITE_OPTIONS, flags: "a" });
+      await pipeline(stream, blobsOf, output, { signal });
     } finally {
       clearTimeout(idle);
       clearInterval(report);

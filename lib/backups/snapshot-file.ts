@@ -1,12 +1,11 @@
 /** Checks, unpacks and compresses snapshots on this machine. Only their owner can read the files. */
-import { createHash } from "node:crypto";
-import { createReadStream, createWriteStream, mkdtempSync, rmSync, statfsSync } from "node:fs";
+import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { appendFile, mkdir, mkdtemp, rename, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { constants, createGunzip, createGzip } from "node:zlib";
+import { createGunzip } from "node:zlib";
 import type { EtcdTools } from "../binaries/tools";
 import type { NewMember } from "../changes/membership";
 import { initialCluster } from "../cluster/cluster";
@@ -17,19 +16,22 @@ import type { StepProgress } from "../common/heartbeat";
 import { DELETE_OLD_DATA, explainSystemError, humanizeBytes, reasonOf } from "../common/messages";
 import { runProgram, type ProgramResult } from "../common/run-program";
 import type { Authentication } from "./auth-buckets";
-import { checksumState, firstBytes, isDamagedGzip, isDatabase, isGzip } from "./checksum";
+import {
+  firstBytes,
+  hashContent,
+  isDamagedGzip,
+  isDatabase,
+  isGzip,
+  SnapshotHash,
+  type Checksum,
+} from "./checksum";
+import { CHUNK_BYTES, readChunks, WRITE_OPTIONS } from "./chunks";
+import { whileCompressing } from "./compress";
 import { replaceBuckets, storageVersion, usedBytes } from "./database-format";
-import { UndoError } from "./undo-error";
+import { OVERHEAD_BYTES } from "./temporary-space";
 
 /** Timeout for running etcdutl or etcd on a snapshot, long enough for the largest databases. */
 export const TOOL_TIMEOUT_MS = 3_600_000;
-/**
- * Extra disk space for testing a backup in a temporary etcd, on top of the database copies. It covers what etcd
- * preallocates: two write-ahead log files of 64 MB, and 16 MiB at the end of its database.
- */
-const OVERHEAD_BYTES = 150_000_000;
-/** Buffer size for reading and compressing. With the default of 16 KiB, zlib mostly waits for the event loop. */
-const CHUNK_BYTES = 2 ** 20;
 
 export interface Workspace extends StepProgress {
   readonly tools: EtcdTools;
@@ -104,36 +106,9 @@ export function explainFileError(what: string, error: unknown): unknown {
   });
 }
 
-/**
- * Checks that the temporary folder has room for a restore: 150 MB, plus twice the size of the current database or of
- * the backup, whichever is larger.
- *
- * @param databaseBytes size of the cluster's current database
- * @param backup the unpacked backup, if it is already in the folder. Its size is subtracted from the space needed.
- * @throws {ExternalError} if the temporary folder is too small
- */
-export function requireTemporarySpace(databaseBytes: number, backup?: Snapshot): void {
-  const { bavail, bsize } = statfsSync(tmpdir());
-  const { sizeBytes = 0 } = backup ?? {};
-  // The backup's space counts as free, because the backup is deleted before the current database is compressed.
-  const freeBytes = bavail * bsize + sizeBytes;
-  // The factor of two covers a file and its gzipped copy, even if the data does not compress.
-  const neededBytes = 2 * Math.max(databaseBytes, sizeBytes) + OVERHEAD_BYTES;
-  if (freeBytes >= neededBytes) return;
-
-  const hasRoomForBackup = freeBytes >= 2 * sizeBytes + OVERHEAD_BYTES;
-  const Failure = hasRoomForBackup ? UndoError : ExternalError;
-  throw new Failure(
-    `the restore needs ${humanizeBytes(neededBytes)} in ${tmpdir()}, which has ${humanizeBytes(freeBytes)} free`,
-    { remedy: "set TMPDIR to a folder with more space" },
-  );
-}
-
 /** Returns an unused path in the temporary folder. */
 export const temporaryFile = ({ folder }: Pick<Workspace, "folder">): string =>
   join(mkdtempSync(join(folder, "f")), "db");
-
-const readChunks = (file: string) => createReadStream(file, { highWaterMark: CHUNK_BYTES });
 
 /** Archive formats that third-party backup tools write, each as name, offset and magic bytes in hexadecimal. */
 const ARCHIVES = [
@@ -155,23 +130,37 @@ export async function unpack(source: string, label: string, workspace: Workspace
 
   const isCompressed = isGzip(firstBytes(source));
   const decoder = isCompressed ? createGunzip({ chunkSize: CHUNK_BYTES }) : new PassThrough();
+  const hash = new SnapshotHash();
+  async function* hashed(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    for await (const chunk of chunks) {
+      hash.update(chunk);
+      yield chunk;
+    }
+  }
+
   try {
-    await pipeline(readChunks(source), decoder, createWriteStream(file, { mode: 0o600 }), {
+    await pipeline(readChunks(source), decoder, hashed, createWriteStream(file, WRITE_OPTIONS), {
       signal: workspace.signal,
     });
   } catch (error) {
     throw isDamagedGzip(error) ? new DamagedSnapshotError(label, (error as Error).message) : error;
   }
 
-  return checkSnapshot(file, label, workspace);
+  return checkSnapshot(file, label, workspace, hash.finish());
 }
 
 /**
  * Verifies an uncompressed snapshot file, and returns its revision, key count and size. Also accepts a plain copy of
  * etcd's database file, and turns it into a snapshot by appending a checksum.
+ *
+ * @param checksum the result of hashing the file while it was written. @default - the file is hashed now
  */
-export async function checkSnapshot(file: string, label: string, workspace: Workspace): Promise<Snapshot> {
-  const { signal } = workspace;
+export async function checkSnapshot(
+  file: string,
+  label: string,
+  workspace: Workspace,
+  checksum?: Checksum,
+): Promise<Snapshot> {
   workspace.onStep?.(`checking ${label}`);
 
   const start = firstBytes(file);
@@ -183,18 +172,14 @@ export async function checkSnapshot(file: string, label: string, workspace: Work
     });
   }
 
-  const state = await checksumState(file, signal);
+  const { state, digest } = checksum ?? (await hashContent(readChunks(file, workspace.signal)));
   if (state === "broken") throw new DamagedSnapshotError(label, "wrong checksum");
   if (state === "no-checksum" && (await stat(file)).size < usedBytes(start)) {
     throw new DamagedSnapshotError(label, "unexpected end of file");
   }
 
   const snapshot = await readStatus(file, label, workspace);
-  if (state === "no-checksum") {
-    const hash = createHash("sha256");
-    for await (const chunk of createReadStream(file, { signal })) hash.update(chunk as Buffer);
-    await appendFile(file, hash.digest());
-  }
+  if (state === "no-checksum") await appendFile(file, digest);
   return { ...snapshot, version: snapshot.version ?? (await storageVersion(file)) };
 }
 
@@ -260,18 +245,12 @@ export const errorIn = (output: string): string | undefined =>
   /"level":"fatal".*?"error":"(.*?)"[,}]/.exec(output)?.[1];
 
 /** Calls `use` with the path of a gzipped copy of the snapshot, and deletes the copy afterwards. */
-export async function withCompressed<T>(
+export function withCompressed<T>(
   { file }: Snapshot,
   signal: AbortSignal,
   use: (file: string) => Promise<T>,
 ): Promise<T> {
-  const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: CHUNK_BYTES });
-  try {
-    await pipeline(readChunks(file), gzip, createWriteStream(`${file}.gz`, { mode: 0o600 }), { signal });
-    return await use(`${file}.gz`);
-  } finally {
-    rmSync(`${file}.gz`, { force: true });
-  }
+  return whileCompressing(file, signal, async ({ finish }) => use(await finish()));
 }
 
 /** The flags of `etcdutl snapshot restore` for one member, without `--data-dir`. */

@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { compareData } from "../changes/corruption";
 import { rootRoleRemedy } from "../changes/membership";
 import {
@@ -25,13 +25,13 @@ import {
   type BackupKind,
   type BackupStore,
 } from "./backup";
+import { whileCompressing, type Compression } from "./compress";
 import { saveSnapshotOf } from "./save-snapshot";
 import {
   checkSnapshot,
   DamagedSnapshotError,
   temporaryFile,
   unpack,
-  withCompressed,
   withTemporaryFolder,
   type Snapshot,
   type Workspace,
@@ -40,6 +40,9 @@ import {
 interface StoreContext extends Workspace {
   readonly store: BackupStore;
 }
+
+/** The facts of a backup that are not read from its snapshot. */
+type GivenFacts = Omit<BackupFacts, "revision" | "keys">;
 
 export interface BackupContext extends StoreContext {
   /** Calls `use` with an etcd client for the cluster's current members. */
@@ -143,9 +146,12 @@ export async function takeBackup(
   const file = temporaryFile(context);
   const time = backupTime();
   try {
-    await saveSnapshotOf(client, file, context);
-    const snapshot = await checkSnapshot(file, `the snapshot of ${name}`, context);
-    return await storeSnapshot(snapshot, { kind, time, member: name, release }, context);
+    writeFileSync(file, "", { mode: 0o600 });
+    return await whileCompressing(file, context.signal, async ({ signal, finish }) => {
+      await saveSnapshotOf(client, file, { ...context, signal });
+      const snapshot = await checkSnapshot(file, `the snapshot of ${name}`, { ...context, signal });
+      return addToStore(snapshot, { kind, time, member: name, release }, finish, context);
+    });
   } finally {
     rmSync(file, { force: true });
   }
@@ -187,37 +193,45 @@ export const savedMessage = (backup: Backup, { location }: BackupStore): string 
  *
  * @throws {DamagedSnapshotError} if the revision has more than the 15 digits that backup file names allow
  */
-export async function storeSnapshot(
-  snapshot: Snapshot,
-  facts: Omit<BackupFacts, "revision" | "keys">,
-  { store, signal, onStep }: StoreContext,
-): Promise<Backup> {
-  const { label, revision, keys } = snapshot;
-  if (revision > MAX_REVISION) throw new DamagedSnapshotError(label, `revision ${revision} is too high`);
-
-  onStep?.(`compressing ${label}`);
-  return withCompressed(snapshot, signal, (file) => {
-    onStep?.(`storing ${label}`);
-    return store.add(file, { ...facts, revision, keys });
-  });
+export function storeSnapshot(snapshot: Snapshot, facts: GivenFacts, context: StoreContext): Promise<Backup> {
+  return whileCompressing(snapshot.file, context.signal, ({ finish }) =>
+    addToStore(snapshot, facts, finish, context),
+  );
 }
 
 /**
- * Checks a snapshot, and adds it to the backup store. Nothing reaches the store before the check has passed.
+ * Checks and compresses a snapshot at the same time, and adds it to the backup store if the check has passed.
  *
  * @param file a downloaded snapshot, or a plain database without a checksum
  * @param factsOf is called after the check, and returns `undefined` if the snapshot is not to be stored
  * @throws {DamagedSnapshotError}
  */
-export async function checkAndStore(
+export function checkAndStore(
   file: string,
   label: string,
-  factsOf: (snapshot: Snapshot) => Omit<BackupFacts, "revision" | "keys"> | undefined,
+  factsOf: (snapshot: Snapshot) => GivenFacts | undefined,
   context: StoreContext,
 ): Promise<Backup | undefined> {
-  const snapshot = await checkSnapshot(file, label, context);
-  const facts = factsOf(snapshot);
-  return facts === undefined ? undefined : storeSnapshot(snapshot, facts, context);
+  return whileCompressing(file, context.signal, async ({ signal, finish }) => {
+    const snapshot = await checkSnapshot(file, label, { ...context, signal });
+    const facts = factsOf(snapshot);
+    return facts === undefined ? undefined : addToStore(snapshot, facts, finish, context);
+  });
+}
+
+/** Waits for the compression of a checked snapshot, and adds the result to the backup store. */
+async function addToStore(
+  { label, revision, keys }: Snapshot,
+  facts: GivenFacts,
+  finish: Compression["finish"],
+  { store, onStep }: StoreContext,
+): Promise<Backup> {
+  if (revision > MAX_REVISION) throw new DamagedSnapshotError(label, `revision ${revision} is too high`);
+
+  onStep?.(`compressing ${label}`);
+  const compressed = await finish();
+  onStep?.(`storing ${label}`);
+  return store.add(compressed, { ...facts, revision, keys });
 }
 
 /** Downloads and checks a backup. */

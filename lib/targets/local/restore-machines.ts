@@ -6,6 +6,7 @@ import { createDataDir, restoreFlags, type Snapshot } from "../../backups/snapsh
 import type { FoundEtcd } from "../../binaries/etcd-source";
 import type { EtcdTools } from "../../binaries/tools";
 import { placeholderMember } from "../../changes/cluster-state";
+import type { NewMember } from "../../changes/membership";
 import { allDone } from "../../changes/stop-all";
 import type { LocalCluster } from "../../cluster/cluster";
 import { ExternalError } from "../../common/errors";
@@ -64,15 +65,25 @@ export class LocalRestoreMachines implements RestoreMachines {
     await checkPorts(stateDir, cluster.members, "all at once");
 
     const folder = join(this.staging, restore.token);
+    const tools = await this.tools();
+    const failure = new AbortController();
+    const prepareMember = async (member: NewMember): Promise<void> => {
+      const { name } = member;
+      const flags = restoreFlags(member, cluster.members, restore);
+      const args = [snapshot.file, `--data-dir=${join(folder, name)}`, ...flags];
+      await createDataDir(name, args, { tools, signal: AbortSignal.any([io.signal, failure.signal]) });
+      io.onLine(`${name}: prepared the restored data`);
+    };
+
     try {
       makePrivateFolder(folder);
-      for (const member of cluster.members) {
-        const { name } = member;
-        const flags = restoreFlags(member, cluster.members, restore);
-        const args = [snapshot.file, `--data-dir=${join(folder, name)}`, ...flags];
-        await createDataDir(name, args, { tools: await this.tools(), signal: io.signal });
-        io.onLine(`${name}: prepared the restored data`);
-      }
+      // The first failure interrupts the other members, and is reported when none of them writes any more.
+      await Promise.all(
+        cluster.members.map((member) =>
+          prepareMember(member).catch((error: unknown) => failure.abort(error)),
+        ),
+      );
+      failure.signal.throwIfAborted();
       [folder, this.staging].forEach(flushToDisk);
     } catch (error) {
       // The running members need the disk space.
