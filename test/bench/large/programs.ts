@@ -6,7 +6,6 @@ import type { CliProject, CliResult } from "../../support/cli";
 
 export const TIMEOUT_MS = 3_600_000;
 const SAMPLE_MS = 100;
-const CLI = resolve(process.env["BASELINE"] ?? ".", "dist/bin/cdktf-etcd.js");
 
 export interface CommandResult extends CliResult {
   readonly peakBytes: number;
@@ -19,11 +18,13 @@ export function log(line: string): void {
   console.error(`[${seconds(performance.now()).padStart(8)}] ${line}`);
 }
 
-/** Runs the built CLI, and logs its output with timestamps. */
-export async function runCommand(project: CliProject, line: string): Promise<CommandResult> {
+export const cliOf = (checkout: string): string => resolve(checkout, "dist/bin/cdktf-etcd.js");
+
+/** Runs the built CLI of a checkout, and logs its output with timestamps. */
+export async function runCommand(project: CliProject, line: string, checkout = "."): Promise<CommandResult> {
   log(`$ cdktf-etcd ${line}`);
   const beganMs = performance.now();
-  const { child, result } = project.startProgram([process.execPath, CLI, ...line.split(" ")], {
+  const { child, result } = project.startProgram([process.execPath, cliOf(checkout), ...line.split(" ")], {
     // Temporary files are deleted with the project, even if the command is killed.
     env: { TMPDIR: join(project.folder, "tmp") },
     timeoutMs: TIMEOUT_MS,

@@ -2,7 +2,7 @@ import type { WriteCheck } from "../../support/load/write-check";
 import type { AcknowledgedWrite } from "../../support/load/write-program";
 import { printCells } from "../measure";
 import { MEMBERS, type LargeCluster } from "./cluster";
-import { runCommand, seconds, type CommandResult } from "./programs";
+import { log, runCommand, seconds, type CommandResult } from "./programs";
 
 const HEAD = ["exit", "time", "bare tools", "pause", "slowest", "failed", "lost", "memory", "silence"];
 const SHOWN_LINES = 12;
@@ -20,6 +20,8 @@ export interface Measurement {
 /** Measures what the writer sees, prints the rows, and collects the reasons for the run to fail. */
 export class Report {
   readonly failures: string[] = [];
+  /** Comparisons, which are printed below the table. */
+  readonly ratios: string[] = [];
   /** Writes that the cluster need not have, because a restore replaced them or their loss was already reported. */
   readonly excused = new Set<AcknowledgedWrite>();
 
@@ -54,8 +56,8 @@ export class Report {
     };
   }
 
-  measureCommand(line: string, label = line): Promise<Measurement> {
-    return this.measure(label, () => runCommand(this.cluster.project, line));
+  measureCommand(line: string, label = line, checkout?: string): Promise<Measurement> {
+    return this.measure(label, () => runCommand(this.cluster.project, line, checkout));
   }
 
   /** Checks that every member has all acknowledged writes, and prints the row. */
@@ -74,6 +76,12 @@ export class Report {
     for (const write of lost) this.excused.add(write);
     printRow(measured, bareMs, lost.length + (undo?.lost.length ?? 0));
     if (problems.length > 0) this.fail(`lost write after ${measured.label}`, problems);
+  }
+
+  compare(label: string, ms: number, otherLabel: string, otherMs: number): void {
+    const line = `${label}: ${seconds(ms)}, ${(ms / otherMs).toFixed(2)} × ${otherLabel} (${seconds(otherMs)})`;
+    this.ratios.push(line);
+    log(line);
   }
 
   fail(failure: string, details: readonly string[] = []): void {

@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,13 +7,16 @@ import { pollUntil } from "../../../lib/common/poll";
 import { CliProject } from "../../support/cli";
 import { LargeCluster, MEMBERS } from "./cluster";
 import { fragment } from "./data";
-import { log, runCommand, seconds } from "./programs";
+import { cliOf, log, runCommand, runTool, seconds } from "./programs";
 import { printRow, Report, type Measurement } from "./report";
+import type { AcknowledgedWrite } from "../../support/load/write-program";
 import { checkUndo, newestBackup } from "./undo";
 
 const ROUNDS = 5;
 const IDLE_MS = 3000;
 const NEW_USER = "added-after-the-backup";
+/** A built checkout to compare with. */
+const BASELINE = process.env["BASELINE"];
 
 /** `maintain` comes last, because it shrinks the database. */
 const STEPS = {
@@ -24,6 +27,7 @@ const STEPS = {
   auth: enableAuth,
   backup,
   restore,
+  baseline: compareRestores,
   "restore-users": restoreWithNewUser,
   maintain,
 };
@@ -39,10 +43,14 @@ const bare: { saveMs?: number; restart?: { stopMs: number; startMs: number }; re
 export async function benchLarge(): Promise<void> {
   const sizeMB = Number(process.env["BENCH_MB"] ?? 2000);
   if (!Number.isInteger(sizeMB) || sizeMB < 1) throw new Error("BENCH_MB must be a positive integer");
-  const names = process.env["BENCH_STEPS"]?.split(",") ?? Object.keys(STEPS);
+  const defaults = Object.keys(STEPS).filter((name) => name !== "baseline" || BASELINE !== undefined);
+  const names = process.env["BENCH_STEPS"]?.split(",") ?? defaults;
   const unknown = names.find((name) => !(name in STEPS));
   if (unknown !== undefined)
     throw new Error(`unknown step ${unknown}; steps are ${Object.keys(STEPS).join(", ")}`);
+  if (names.includes("baseline") && (BASELINE === undefined || !existsSync(cliOf(BASELINE)))) {
+    throw new Error("BASELINE must be the folder of a built checkout");
+  }
 
   // Node warns about TLS connections to IP addresses (DEP0123).
   process.noDeprecation = true;
@@ -78,6 +86,7 @@ async function runSteps(cluster: LargeCluster, names: readonly string[]): Promis
   }
 
   await cluster.load.stop();
+  if (report.ratios.length > 0) console.log(["", ...report.ratios].join("\n"));
   if (report.failures.length > 0) throw new Error(`the benchmark failed: ${report.failures.join("; ")}`);
 }
 
@@ -147,8 +156,18 @@ async function enableAuth(cluster: LargeCluster, report: Report): Promise<void> 
 }
 
 async function backup(cluster: LargeCluster, report: Report): Promise<void> {
-  bare.saveMs ??= await saveSnapshot(cluster);
-  await report.add(await report.measureCommand("backup take"), bare.saveMs);
+  const { project } = cluster;
+  let bareMs = 0;
+  bare.saveMs = await saveSnapshot(cluster, async (file) => {
+    bareMs += (await runTool(project, project.etcd.etcdutl!, "snapshot", "status", file)).tookMs;
+    bareMs += (await runTool(project, "gzip", "-1", "--keep", file)).tookMs;
+    rmSync(`${file}.gz`);
+  });
+  bareMs += bare.saveMs;
+
+  const measured = await report.measureCommand("backup take");
+  await report.add(measured, bareMs);
+  report.compare(measured.label, measured.tookMs, "the bare tools", bareMs);
 }
 
 /** The users differ from those in the backup, so the restore must write them into its copy. */
@@ -170,17 +189,10 @@ async function restore(cluster: LargeCluster, report: Report, label = "restore")
   }
   const plain = bare.restartAll;
 
-  // An earlier step may have restored the same backup.
-  const measured = await report.measureCommand(`restore --yes --start-over --from ${source}`, label);
-  const { output } = measured.command!;
-  const restored = Number(/its revision is now (\d+)/.exec(output)?.[1]);
-  if (Number.isNaN(restored)) return report.add(measured);
+  const { measured, replaced } = await measureRestore(cluster, report, { source, label });
+  if (replaced === undefined) return report.add(measured);
 
-  const saved = parseBackupName(source)!.revision;
-  const replaced = cluster.load.acknowledged.filter(
-    (write) => write.revision > saved && write.revision < restored && !report.excused.has(write),
-  );
-  for (const write of replaced) report.excused.add(write);
+  const { output } = measured.command!;
   const undo = await checkUndo(cluster, output, replaced).catch((error: unknown) => {
     printRow(measured);
     throw error;
@@ -192,6 +204,47 @@ async function restore(cluster: LargeCluster, report: Report, label = "restore")
   );
   log(`the undo has ${replaced.length - undo.lost.length} of ${replaced.length} replaced writes`);
   if (undo.problems.length > 0) report.fail("lost write in the undo", undo.problems);
+}
+
+/**
+ * Restores the same backup with this checkout, and then with `BASELINE`. This order favors `BASELINE`, because a
+ * restore compacts the history of the data that the next one saves as its undo.
+ */
+async function compareRestores(cluster: LargeCluster, report: Report): Promise<void> {
+  const source = await ensureBackup(cluster, report);
+  const run = async (label: string, checkout?: string): Promise<Measurement> => {
+    const { measured } = await measureRestore(cluster, report, { source, label, checkout });
+    await report.add(measured);
+    return measured;
+  };
+
+  const ours = await run("restore, this checkout");
+  const theirs = await run("restore, BASELINE", BASELINE);
+  report.compare("restore", ours.tookMs, "BASELINE", theirs.tookMs);
+  report.compare("outage", ours.pauseMs, "BASELINE", theirs.pauseMs);
+}
+
+/** @returns the measurement, and the writes that the restore has replaced, unless it has failed */
+async function measureRestore(
+  { load }: LargeCluster,
+  report: Report,
+  { source, label, checkout }: { source: string; label: string; checkout?: string | undefined },
+): Promise<{ measured: Measurement; replaced?: AcknowledgedWrite[] }> {
+  // An earlier step may have restored the same backup.
+  const measured = await report.measureCommand(
+    `restore --yes --start-over --from ${source}`,
+    label,
+    checkout,
+  );
+  const restored = Number(/its revision is now (\d+)/.exec(measured.command!.output)?.[1]);
+  if (Number.isNaN(restored)) return { measured };
+
+  const saved = parseBackupName(source)!.revision;
+  const replaced = load.acknowledged.filter(
+    (write) => write.revision > saved && write.revision < restored && !report.excused.has(write),
+  );
+  for (const write of replaced) report.excused.add(write);
+  return { measured, replaced };
 }
 
 async function maintain(cluster: LargeCluster, report: Report): Promise<void> {
@@ -220,9 +273,11 @@ async function ensureBackup(cluster: LargeCluster, report: Report): Promise<stri
   return name;
 }
 
-async function saveSnapshot(cluster: LargeCluster): Promise<number> {
+/** @returns the time of `etcdctl snapshot save`, without that of `use` */
+async function saveSnapshot(cluster: LargeCluster, use?: (file: string) => Promise<void>): Promise<number> {
   const file = join(cluster.project.folder, "snapshot.db");
   const tookMs = await cluster.etcdctl((await cluster.followers()).slice(0, 1), "snapshot", "save", file);
+  await use?.(file);
   rmSync(file);
   return tookMs;
 }
