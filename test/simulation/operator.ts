@@ -1,43 +1,31 @@
 /** Runs `restore` and `up`, and checks each run against the rules in docs/backups.md. */
 import { isDeepStrictEqual } from "node:util";
 import { expect } from "vitest";
-import type { Authentication } from "../../lib/backups/auth-buckets";
 import { backupName, type Restore } from "../../lib/backups/backup";
-import { hasMixedData } from "../../lib/backups/restore-record";
+import { hasMixedData, resumeCommand } from "../../lib/backups/restore-record";
 import { CdktfEtcdError, UsageError } from "../../lib/common/errors";
 import { DAY_MS } from "../../lib/common/time";
-import { Violation, type Cluster } from "./model/cluster";
-import { Restores, runRestore, type ModelRequest } from "./model/restore";
+import { Violation } from "./model/cluster";
+import { Restores, runRestore, UNSAVED_USERS, type ModelRequest } from "./model/restore";
 import { Killed, type Run } from "./model/run";
-import { CREATED_USERS, enableAuth, formatUsers } from "./model/users";
 import type { Interruption, Simulation } from "./simulation";
-
-/** What a restore must do about the users. It comes from the model, because the record may be wrong. */
-interface Intent {
-  /** The users that a quorum has shown to this restore, or that the interrupted one would have kept. */
-  readonly shown: Authentication | undefined;
-  /** Whether the users of the backup were asked for, with `--with-users` or an undo. */
-  readonly wantsBackupUsers: boolean;
-  /** Whether the restore may change the users, so that its undo brings back the earlier ones. */
-  readonly replacesUsers: boolean;
-}
+import { UsersRule } from "./users-rule";
 
 const INCOMPLETE_UNDO = "lacks the last writes";
+/** A restore has to finish in spite of these. */
+const HARMLESS = ["change a user", "enable authentication"];
 
 export const backupIn = (line: string): string => / restore --from (\S+)/.exec(line)![1]!;
-
-const mustStay = (users: Authentication | undefined): boolean =>
-  users?.isEnabled === true && !isDeepStrictEqual(users, CREATED_USERS);
 
 export class Operator {
   readonly restores: Restores;
   /** The lines with a `restore` command that the last run has printed. */
   advice: string[] = [];
-  /** By the token of the restore. */
-  private readonly intents = new Map<string | undefined, Intent>();
-  /** The undos of the restores that have replaced the users. */
-  private readonly undosWithUsers = new Set<string>();
-  private lastWantedBackupUsers = false;
+  private readonly rule: UsersRule;
+  /** Whether the last run has continued a restore, instead of making a plan. */
+  private hasContinued = false;
+  /** The tokens of the restores for which the user has given `--with-users`. */
+  private readonly withUsers = new Set<string | undefined>();
   private lastFinished: string | undefined;
   private lastRestoreAt = -Infinity;
 
@@ -46,13 +34,9 @@ export class Operator {
     private readonly trace: string[],
     private readonly covered: Set<string>,
   ) {
-    const { project, network } = simulation;
-    this.restores = new Restores(project);
-    const { onNewCluster } = network;
-    network.onNewCluster = (cluster) => {
-      onNewCluster(cluster);
-      if (network.current !== undefined) this.checkUsers(network.current, cluster);
-    };
+    this.restores = new Restores(simulation.project);
+    this.rule = new UsersRule(this.restores, trace, covered);
+    this.restores.observer = this.rule;
   }
 
   async up(interruption?: Interruption): Promise<Error | undefined> {
@@ -64,7 +48,7 @@ export class Operator {
     return error;
   }
 
-  /** Runs a printed command. If that has `--with-users` for no reason, the option does not excuse a lost change. */
+  /** Runs a printed command. */
   async follow(line: string, interruption?: Interruption): Promise<Error | undefined> {
     const pending = pendingOf(this.simulation.project.restore);
     const name = backupIn(line);
@@ -75,14 +59,11 @@ export class Operator {
       startOver: line.includes("--start-over"),
     };
     const isUndo = line.startsWith("to undo");
-    const asksForUsers = isUndo
-      ? this.undosWithUsers.has(name)
-      : request.withUsers && this.lastWantedBackupUsers;
     // A restore prints its command before it is recorded, and that command must not repeat a finished restore.
     const isNeedless = isUndo
       ? line.includes("the previous restore") && name === this.lastFinished
       : line.includes("continue") && (pending && backupName(pending.backup)) !== name;
-    const error = await this.restore(request, interruption, asksForUsers);
+    const error = await this.restore(request, interruption);
 
     const isIncompleteUndo = isUndo && error?.message.includes(INCOMPLETE_UNDO) === true;
     if (error instanceof UsageError && !isNeedless && !isIncompleteUndo)
@@ -91,11 +72,7 @@ export class Operator {
     return error;
   }
 
-  async restore(
-    request: ModelRequest,
-    interruption?: Interruption,
-    asksForUsers = request.withUsers === true,
-  ): Promise<Error | undefined> {
+  async restore(request: ModelRequest, interruption?: Interruption): Promise<Error | undefined> {
     const { simulation, covered } = this;
     const { project } = simulation;
     const last = project.restore;
@@ -105,7 +82,7 @@ export class Operator {
     const isSame = pendingOf(last) !== undefined && backupName(last!.backup) === name;
     const isRepeat = name === this.lastFinished && !isSame && request.startOver !== true;
     const isTooSoon = isPlain && !hasMixedData(last) && Date.now() - this.lastRestoreAt < DAY_MS;
-    this.watchPlan(name, asksForUsers, isSame && request.startOver !== true);
+    this.rule.onRun(request);
 
     const error = await this.run(request, interruption);
 
@@ -116,6 +93,11 @@ export class Operator {
       covered.add(isTooSoon ? "too soon" : `repeat after ${last?.isCanceled === true ? "up" : last?.phase}`);
     } else if (error instanceof UsageError) {
       expect(error.message).toContain(INCOMPLETE_UNDO);
+    } else if (error?.message.startsWith(UNSAVED_USERS) === true) {
+      expect([this.rule.mayLackUsers, request.withUsers === true], error.message).toEqual([true, false]);
+      covered.add("users in no backup");
+    } else if (!this.hasContinued && this.isUndisturbed(interruption)) {
+      expect(error, "the error of a run without a fault").toBeUndefined();
     }
     if (record === undefined) return error;
 
@@ -126,11 +108,54 @@ export class Operator {
       if (isPlain && last !== undefined)
         covered.add(hasMixedData(last) ? "plain continues" : "plain after a day");
     }
-    for (const line of this.advice.filter((one) => one.startsWith("to undo"))) {
-      const { token } = line.includes("the previous restore") ? last! : record;
-      if (this.intents.get(token)!.replacesUsers) this.undosWithUsers.add(backupIn(line));
-    }
+    if (record.token !== last?.token && request.withUsers === true) this.withUsers.add(record.token);
+    this.checkAdvice(request, last, record);
     return error;
+  }
+
+  /**
+   * Rewrites the record of an interrupted restore as commit a22a25ff would have written it.
+   *
+   * @param hadQuorum without one, that commit restored the users of the backup, and did not need `--with-users`
+   */
+  useOldRecord(hadQuorum: boolean): void {
+    const { project } = this.simulation;
+    const record = pendingOf(project.restore);
+    if (record === undefined) return;
+
+    const { backup, liveUndo, phase, token, keepsUsers = false } = record;
+    const { users } = [...this.restores.sources.keys()].at(-1)!;
+    const isInBackup = isDeepStrictEqual(users, project.usersInBackups.get(backupName(backup)));
+    const usersIn = isInBackup ? backupName(backup) : liveUndo;
+    project.restore = {
+      ...record,
+      withUsers: hadQuorum && record.withUsers === true,
+      keepsUsers,
+      usersIn: keepsUsers ? usersIn : undefined,
+      replacesUsers: users.isEnabled && (phase === "stopping" ? !keepsUsers : record.replacesUsers),
+    };
+    this.trace.push(`the record is ${JSON.stringify(project.restore)}`);
+    if (!hadQuorum) this.withUsers.delete(token);
+    this.advice = [`to continue, run: ${resumeCommand(project.restore)}`];
+  }
+
+  private isUndisturbed(interruption: Interruption | undefined): boolean {
+    if (this.restores.brokenWrite !== undefined) return false;
+    return interruption === undefined || HARMLESS.includes(interruption.fault?.fault ?? "kill");
+  }
+
+  /** Checks that the printed commands have `--with-users` if they need it, and only then. */
+  private checkAdvice(request: ModelRequest, last: Restore | undefined, record: Restore): void {
+    for (const line of this.advice) {
+      if (line.startsWith("to undo")) {
+        const { token } = line.includes("the previous restore") ? last! : record;
+        this.rule.checkUndo(line, backupIn(line), token);
+      } else {
+        const isAboutLast = this.hasContinued || line.startsWith("the last restore");
+        const isWanted = isAboutLast ? this.withUsers.has(last!.token) : request.withUsers === true;
+        expect(line.includes("--with-users"), line).toBe(isWanted);
+      }
+    }
   }
 
   private async run(request: ModelRequest, interruption?: Interruption): Promise<Error | undefined> {
@@ -149,63 +174,9 @@ export class Operator {
     const remedy = error instanceof CdktfEtcdError ? error.remedy : undefined;
     const lines = [...printed, ...(remedy?.split("\n") ?? [])];
     this.trace.push(...lines.map((line) => `  > ${line}`));
+    this.hasContinued = lines.some((line) => line.startsWith("continuing the restore"));
     this.advice = lines.filter((line) => line.includes(" restore --from "));
     return error;
-  }
-
-  /** Records the intent of the next run, if that run makes a new plan. */
-  private watchPlan(name: string, asksForUsers: boolean, resumes: boolean): void {
-    const { restores } = this;
-    const { project, network } = this.simulation;
-    const last = project.restore;
-    const previous = this.intents.get(last?.token);
-    const mayHaveReplaced = (last?.phase === "done" || hasMixedData(last)) && previous!.replacesUsers;
-    const isUndo = mayHaveReplaced && [last?.undo, last?.firstUndo].includes(name);
-    const wantsBackupUsers = asksForUsers || isUndo || (resumes && previous!.wantsBackupUsers);
-    const wouldHaveKept =
-      pendingOf(last) !== undefined && !previous!.wantsBackupUsers && mustStay(previous!.shown);
-    this.lastWantedBackupUsers = wantsBackupUsers;
-
-    restores.onReview = (hasQuorum) => {
-      const saved = wouldHaveKept && !wantsBackupUsers ? previous!.shown : undefined;
-      const present = network.current!.users;
-      const shown = hasQuorum ? present : saved;
-      restores.onPrepare = ({ token, users }) => {
-        this.trace.push(`  the new data has ${formatUsers(users)}`);
-        // The interrupted restore may have saved a later change than its plan has seen.
-        const stays = shown !== undefined && [shown, present].some((one) => isDeepStrictEqual(one, users));
-        const differs = !stays || (hasMixedData(last) && mayHaveReplaced);
-        this.intents.set(token, { shown, wantsBackupUsers, replacesUsers: users.isEnabled && differs });
-        if (resumes && !hasQuorum && saved !== undefined) this.covered.add("resumed with saved users");
-        if (isUndo && !asksForUsers) this.covered.add("undo implies users");
-      };
-    };
-  }
-
-  /** Checks the users with which a restored cluster begins to serve. */
-  private checkUsers(old: Cluster, cluster: Cluster): void {
-    const { auth, oldData, sources, project } = this.restores;
-    const { shown, wantsBackupUsers } = this.intents.get(cluster.token)!;
-    const [before, after] = [old.users, cluster.users];
-    const fail = (problem: string): never => {
-      throw new Violation(`${problem}: before, ${formatUsers(before)}; after, ${formatUsers(after)}`);
-    };
-
-    // A restore cannot know of a change after its plan if no disk has that change any more.
-    const isOnDisk = [...oldData.values()].some((data) => data.cluster === old && data.users === before);
-    const known = isOnDisk ? before : shown;
-    if (!after.isEnabled && (auth ?? known?.isEnabled === true))
-      fail("the members serve without authentication");
-
-    if (wantsBackupUsers || shown === undefined || !mustStay(known)) {
-      const inBackup = project.usersInBackups.get(sources.get(cluster)!)!;
-      if (wantsBackupUsers && !isDeepStrictEqual(after, after.isEnabled ? enableAuth(inBackup) : inBackup))
-        fail("the users are not those of the backup");
-    } else {
-      if (!isDeepStrictEqual(after, known) && !isDeepStrictEqual(after, before))
-        fail("lost change of the users");
-      this.covered.add("users kept");
-    }
   }
 }
 

@@ -126,9 +126,8 @@ test("restore: saves the writes to a member of an unfinished restore that thaws 
   const restore = (name?: string, interruption?: Interruption): Promise<unknown> =>
     simulation.run("restore", (run) => runRestore(restores, run, { name }), interruption);
   fail(simulation, ["lose the data", 0]);
-  const [afterStart, beforeStop] = [21, 11];
-  await restore(first, { at: afterStart, fault: { fault: "freeze", machine: 0 } });
-  await restore(second, { at: beforeStop });
+  await restore(first, { at: "read the revisions", fault: { fault: "freeze", machine: 0 } });
+  await restore(second, { at: "prepare a" });
   simulation.endFaults();
   const thawed = network.current!;
   expect(restores.sources.get(thawed)).toBe(first);

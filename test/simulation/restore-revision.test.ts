@@ -30,7 +30,7 @@ async function setUp() {
       lines = run.lines;
       return runRestore(restores, run, { name, ...request });
     });
-    const warnings = lines.filter((line) => line.startsWith("warning"));
+    const warnings = lines.filter((line) => line.startsWith("warning") && !line.includes("locks"));
     return { error: error?.message, warnings, revision: project.restore?.revision };
   };
   return { project, network, add, restore };

@@ -175,8 +175,9 @@ test("restore: only warns if the last undo cannot be completed, and --without-un
   expect(repeated.output).not.toContain("--without-undo");
 
   const { output } = await restore({ name: other, withoutUndo: true });
+  expect(output).not.toContain("cannot complete the undo");
   expect(output).toMatch(
-    /^to undo the previous restore.*\n.*old data directories.*\nif this is interrupted.*\nrestored cluster/,
+    /\nto undo the previous restore.*\n.*old data directories.*\nif this is interrupted.*\nrestored cluster/,
   );
 });
 

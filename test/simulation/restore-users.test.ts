@@ -5,16 +5,16 @@ import type { Authentication } from "../../lib/backups/auth-buckets";
 import { backupName } from "../../lib/backups/backup";
 import { CdktfEtcdError } from "../../lib/common/errors";
 import { DAY_MS } from "../../lib/common/time";
-import { advance, resetClock, useSimulatedClock } from "./model/clock";
+import { advance, useSimulatedClock } from "./model/clock";
 import { RELEASES, Violation } from "./model/cluster";
 import { firstDefinition } from "./model/edits";
-import { faultOf, type FaultKind } from "./model/faults";
-import { expectCovered, forAll } from "./model/property";
-import { UNSAVED_USERS, type Restores } from "./model/restore";
+import { faultOf, type Fault, type FaultKind } from "./model/faults";
+import { expectCovered, forAll, withTrace } from "./model/property";
+import { DOWNLOADS, UNSAVED_USERS, type Restores } from "./model/restore";
 import { addBackup } from "./model/up";
 import { CREATED_USERS, enableAuth, NO_USERS, toggleUser } from "./model/users";
 import { backupIn, Operator } from "./operator";
-import { Simulation } from "./simulation";
+import { Simulation, type Interruption } from "./simulation";
 
 useSimulatedClock();
 
@@ -22,29 +22,44 @@ const USERS = {
   none: () => NO_USERS,
   created: () => CREATED_USERS,
   changed: (users) => toggleUser(enableAuth(users)),
+  /** Authentication stays off, if it is. */
+  open: toggleUser,
 } satisfies Record<string, (users: Authentication) => Authentication>;
 
+const faultNamed = (fault: FaultKind, machine = 0): Fault => ({ fault, machine });
+const DOWN = [faultNamed("down")];
+/** Of three members, only the last one keeps its data. */
+const MINORITY = [faultNamed("lose the data"), faultNamed("lose the data")];
+const DAMAGED = [faultNamed("damage the data"), faultNamed("damage the data", 1)];
+const ALL_LOST = [...MINORITY, faultNamed("lose the data")];
+
 const rarely = fc.constantFrom(false, false, false, true);
-const anyUsers = fc.constantFrom<keyof typeof USERS>("changed", "changed", "created", "none");
+const anyUsers = fc.constantFrom<keyof typeof USERS>("changed", "changed", "open", "created", "none");
 const anyFault = fc.oneof(
   faultOf(["change a user", "change a user", "enable authentication"]),
-  faultOf(["crash", "down", "freeze", "lose the data"]),
+  faultOf(["crash", "down", "freeze", "lose the data", "damage the data"]),
+);
+const outage = fc.constantFrom(DOWN, MINORITY, [...MINORITY, ...DOWN], DAMAGED, ALL_LOST);
+/** The steps that leave a restore unfinished are few, so chains of such restores need some help. */
+const anyStep = fc.oneof(
+  fc.nat(70),
+  fc.constantFrom("write the phase switching", "move the new data of a in", "read the revisions"),
 );
 const round = fc.record({
-  faults: fc.array(anyFault, { maxLength: 2 }),
+  faults: fc.oneof({ arbitrary: fc.array(anyFault, { maxLength: 2 }), weight: 3 }, outage),
   waitsADay: rarely,
   command: fc.constantFrom("--from", "--from", "printed", "printed", "plain", "--from UNDO", "up"),
   /** Index among the backups, or among the printed commands. */
   choice: fc.nat(5),
   flags: fc.record({ withUsers: rarely, startOver: rarely, withoutUndo: rarely }),
-  interruption: fc.option(
-    fc.record({ at: fc.nat(60), fault: fc.option(anyFault, { nil: undefined, freq: 2 }) }),
+  interruption: fc.option<Interruption, undefined>(
+    fc.record({ at: anyStep, fault: fc.option(anyFault, { nil: undefined, freq: 2 }) }),
     { nil: undefined },
   ),
-  brokenWrite: fc.option(fc.record({ after: fc.nat(5), isStored: fc.boolean() }), {
-    nil: undefined,
-    freq: 2,
-  }),
+  brokenWrite: fc.oneof(
+    { arbitrary: fc.constant(undefined), weight: 3 },
+    fc.record({ after: fc.nat(5), isStored: fc.boolean() }),
+  ),
 });
 const sequences = fc.record({
   size: fc.constantFrom(1, 3, 3),
@@ -52,31 +67,53 @@ const sequences = fc.record({
   isIdle: fc.boolean(),
   /** The users in two backups, and the present ones. */
   users: fc.tuple(anyUsers, anyUsers, anyUsers),
+  /** Index of the first of these that the last member misses, because it has crashed. */
+  missedFrom: fc.constantFrom<number | undefined>(undefined, undefined, 1, 2),
+  download: fc.constantFrom(...DOWNLOADS),
   rounds: fc.array(round, { minLength: 1, maxLength: 5 }),
 });
 type Sequence = typeof sequences extends fc.Arbitrary<infer T> ? T : never;
 
-async function play(sequence: Sequence, trace: string[], covered: Set<string>): Promise<void> {
+type Round = Sequence["rounds"][number] & {
+  /** Is called after the round. */
+  readonly afterwards?: (operator: Operator, simulation: Simulation) => void;
+};
+type Script = Omit<Sequence, "rounds"> & { readonly rounds: readonly Round[] };
+
+/** Gives the cluster one set of users after the other, and returns the backups of the first two. */
+function createHistory(simulation: Simulation, { users, missedFrom = Infinity }: Script): string[] {
+  const { project, network } = simulation;
+  const cluster = network.current!;
+
+  return users.flatMap((kind, index) => {
+    if (index === missedFrom && cluster.entries.length > 1) {
+      simulation.change({ edits: [], faults: [faultNamed("crash", 2)] });
+      network.settle();
+    }
+    // Earlier users stand for a cluster that was created again, so no member can be left with later ones.
+    const next = USERS[kind](cluster.users);
+    if (index < missedFrom || next.revision > cluster.users.revision) cluster.users = next;
+    network.settle();
+    return index < 2 ? backupName(addBackup(project, "regular", cluster.revision)) : [];
+  });
+}
+
+async function play(sequence: Script, trace: string[], covered: Set<string>): Promise<void> {
   const simulation = new Simulation(firstDefinition(sequence.size, RELEASES[1]), trace, covered);
   const { project, network } = simulation;
   const operator = new Operator(simulation, trace, covered);
   const { restores } = operator;
   restores.auth = sequence.auth;
+  restores.download = sequence.download;
   simulation.allowsDowntime = true;
   await simulation.up();
-
-  const backups = sequence.users.flatMap((kind, index) => {
-    const cluster = network.current!;
-    cluster.users = USERS[kind](cluster.users);
-    network.settle();
-    return index < 2 ? backupName(addBackup(project, "regular", cluster.revision)) : [];
-  });
   network.isIdle = sequence.isIdle;
+  const backups = createHistory(simulation, sequence);
 
-  for (const { faults, waitsADay, command, choice, flags, interruption, brokenWrite } of sequence.rounds) {
+  for (const { faults, waitsADay, command, choice, flags, interruption, ...round } of sequence.rounds) {
     simulation.change({ edits: [], faults });
     if (waitsADay) advance(DAY_MS);
-    restores.brokenWrite = brokenWrite;
+    restores.brokenWrite = round.brokenWrite;
     const { advice } = operator;
     const undo = command === "--from UNDO" ? project.restore?.undo : undefined;
     const name = command === "plain" ? undefined : (undo ?? backups[choice % 2]);
@@ -85,6 +122,7 @@ async function play(sequence: Sequence, trace: string[], covered: Set<string>): 
     else if (command === "printed" && advice.length > 0)
       await operator.follow(advice[choice % advice.length]!, interruption);
     else await operator.restore({ name, ...flags }, interruption);
+    round.afterwards?.(operator, simulation);
   }
 
   simulation.endFaults();
@@ -100,9 +138,8 @@ async function followAdvice(operator: Operator): Promise<void> {
     if (!(error instanceof CdktfEtcdError)) return;
     if (attempt === 3) throw new Violation("the advice does not help");
 
-    if (error.message === UNSAVED_USERS) {
-      // After `--without-undo`, only the members have the users. If `up` cannot start them, the users are given up.
-      if ((await operator.up()) === undefined) continue;
+    if (error.message.startsWith(UNSAVED_USERS)) {
+      expect(error.remedy).toContain("add --with-users");
       expect(
         await operator.restore({ name: backupIn(line), withUsers: true, startOver: true }),
       ).toBeUndefined();
@@ -119,9 +156,21 @@ test("restore: keeps the users and authentication, is not repeated by mistake, a
   await forAll(sequences, 200, (sequence, trace) => play(sequence, trace, covered));
 
   expectCovered(covered, [
-    "users kept",
-    "resumed with saved users",
-    "undo implies users",
+    "kept: running",
+    "kept: all down",
+    "kept: minority",
+    "kept: open cluster",
+    "kept: from before an unfinished restore",
+    "backup's users: --with-users",
+    "backup's users: no database",
+    "backup's users: never had any",
+    "backup's users: newer than a minority",
+    "prepared again before the stop",
+    "prepared again after the stop",
+    "damaged database",
+    "users in no backup",
+    "undo with users",
+    "undo without users",
     "printed restore",
     "printed undo",
     "too soon",
@@ -132,8 +181,6 @@ test("restore: keeps the users and authentication, is not repeated by mistake, a
     "repeat after switching",
   ]);
 });
-
-type Round = Sequence["rounds"][number];
 
 const NO_FLAGS = { withUsers: false, startOver: false, withoutUndo: false };
 const ROUND: Round = {
@@ -147,54 +194,129 @@ const ROUND: Round = {
 };
 /** A restore of the second backup, whose members serve before it is recorded as done. */
 const UNFINISHED = { choice: 1, brokenWrite: { after: 2, isStored: false } };
-const faultNamed = (fault: FaultKind) => ({ fault, machine: 0 });
+const WITH_USERS = { flags: { ...NO_FLAGS, withUsers: true } };
+const WITHOUT_UNDO = { flags: { ...NO_FLAGS, withoutUndo: true } };
 
 /** @returns the events that the rounds have covered */
 async function playRounds(rounds: Partial<Round>[], settings: Partial<Sequence> = {}): Promise<string[]> {
   const covered = new Set<string>();
-  const sequence: Sequence = {
+  const sequence: Script = {
     size: 3,
     auth: undefined,
     isIdle: true,
     users: ["changed", "changed", "changed"],
+    missedFrom: undefined,
+    download: "kept",
     rounds: rounds.map((one) => ({ ...ROUND, ...one })),
     ...settings,
   };
-  resetClock();
-  await play(sequence, [], covered);
+  await withTrace((trace) => play(sequence, trace, covered));
   return [...covered];
 }
 
-/** Plays `before`, and then a restore with the fault or a kill, once for each of its steps. */
+/** Plays the rounds once for each step of the one that gets the interruption. Without a fault, that is a kill. */
 async function atEveryStep(
   fault: FaultKind | undefined,
-  before: Partial<Round>[] = [],
+  roundsWith: (interrupted: Partial<Round>) => Partial<Round>[],
   settings: Partial<Sequence> = {},
-): Promise<void> {
-  for (let at = 0; at < 50; at += 1) {
-    await playRounds([...before, { interruption: { at, fault: fault && faultNamed(fault) } }], settings);
+): Promise<string[]> {
+  const covered: string[] = [];
+  // The end of a call is the same moment as the beginning of the next.
+  for (let at = 1, hasMoreSteps = true; hasMoreSteps; at += 2) {
+    const interrupted: Partial<Round> = {
+      interruption: { at, fault: fault && faultNamed(fault) },
+      afterwards: (_, { wasInterrupted }) => (hasMoreSteps = wasInterrupted),
+    };
+    covered.push(...(await playRounds(roundsWith(interrupted), settings)));
   }
+  return covered;
 }
 
-test("restore: ends with the same users after a kill at any step", () => atEveryStep(undefined));
+test("restore: ends with the same users after a kill at any step", () =>
+  atEveryStep(undefined, (killed) => [killed]));
 
-test.for(["changed", "created"] as const)("restore: keeps a change of the %s users at any step", (present) =>
-  atEveryStep("change a user", [], { users: ["changed", "changed", present] }),
+test("restore: keeps the users of stopped members after a kill at any step, including the second preparation", async () => {
+  const covered = await atEveryStep(undefined, (killed) => [{ faults: DOWN, ...killed }]);
+  expect(covered).toContain("prepared again after the stop");
+});
+
+test("restore: keeps the earlier users after a restore with --with-users was killed at any step", async () => {
+  const covered = await atEveryStep(undefined, (killed) => [{ ...WITH_USERS, ...killed }, { choice: 1 }]);
+  expect(covered).toContain("kept: from before an unfinished restore");
+});
+
+test.for([
+  ["changed", "kept"],
+  ["created", "too old"],
+] as const)(
+  "restore: keeps a change of the %s users at any step, if the download is %s",
+  async ([present, download]) => {
+    const users: Sequence["users"] = ["changed", "changed", present];
+    expect(await atEveryStep("change a user", (changed) => [changed], { users, download })).toEqual(
+      expect.arrayContaining(["prepared again before the stop", "prepared again after the stop"]),
+    );
+  },
 );
 
 test("restore: keeps a change of the users at any step if it replaces an unfinished restore", () =>
-  atEveryStep("change a user", [UNFINISHED]));
+  atEveryStep("change a user", (changed) => [UNFINISHED, changed]));
 
 test("restore: keeps the users if authentication is enabled at any step", () =>
-  atEveryStep("enable authentication", [{ command: "up", faults: [faultNamed("change a user")] }], {
-    users: ["changed", "changed", "none"],
-  }));
+  atEveryStep("enable authentication", (enabled) => [enabled], { users: ["changed", "none", "open"] }));
+
+test.for<[string, Partial<Round>, Partial<Sequence>, string]>([
+  ["all members are down", { faults: DOWN }, {}, "kept: all down"],
+  ["two databases are damaged", { faults: [...DAMAGED, ...DOWN] }, { missedFrom: 2 }, "damaged database"],
+  ["the cluster is open", { faults: DOWN }, { users: ["changed", "none", "open"] }, "kept: open cluster"],
+  ["no undo is saved", { faults: DOWN, ...WITHOUT_UNDO }, {}, "kept: all down"],
+  ["a minority is newer than the backup", { faults: MINORITY }, { missedFrom: 2 }, "kept: minority"],
+  [
+    "a minority is older than the backup",
+    { faults: MINORITY, choice: 1 },
+    { missedFrom: 1 },
+    "backup's users: newer than a minority",
+  ],
+  ["no database is left", { faults: ALL_LOST }, {}, "backup's users: no database"],
+  [
+    "the cluster has never had users",
+    { faults: DOWN },
+    { users: ["changed", "none", "created"] },
+    "backup's users: never had any",
+  ],
+])("restore: chooses the users in one run if %s", async ([, round, settings, expected]) => {
+  expect(await playRounds([round], settings)).toContain(expected);
+});
+
+test.for<[string, Partial<Round>]>([
+  ["kept the users", {}],
+  ["had --with-users", WITH_USERS],
+  ["replaced the users of stopped members", { faults: DOWN, ...WITH_USERS }],
+])("restore: finishes or replaces a restore of commit a22a25ff that %s", async ([, round]) => {
+  const afterwards = (operator: Operator): void => operator.useOldRecord(round.faults === undefined);
+
+  for (const at of [
+    "write the phase stopping",
+    "write the phase switching",
+    "move the new data of b in",
+    "read the revisions",
+  ]) {
+    const killed = { ...round, interruption: { at }, afterwards };
+    expect(await playRounds([killed])).toContain("printed restore");
+    await playRounds([killed, { choice: 1, faults: DOWN }]);
+  }
+});
+
+test("restore: needs --with-users if an unfinished restore without an undo has replaced the users", async () => {
+  const flags = { ...NO_FLAGS, withUsers: true, withoutUndo: true };
+  const killed = { flags, interruption: { at: "read the revisions" } };
+  expect(await playRounds([killed, { choice: 1 }])).toContain("users in no backup");
+});
 
 test("restore: keeps authentication on if only the stopped members show it", () =>
-  playRounds([{ faults: [faultNamed("down")] }], { users: ["none", "none", "changed"] }));
+  playRounds([{ faults: DOWN }], { users: ["none", "none", "changed"] }));
 
 test("restore: keeps authentication on if only the stopped members of an unfinished restore show it", () =>
-  playRounds([{ faults: [faultNamed("down")], ...UNFINISHED }, { faults: [faultNamed("down")] }], {
+  playRounds([{ faults: DOWN, ...UNFINISHED }, { faults: DOWN }], {
     users: ["none", "changed", "changed"],
   }));
 

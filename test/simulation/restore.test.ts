@@ -10,7 +10,7 @@ import { RELEASES } from "./model/cluster";
 import { editOf, firstDefinition } from "./model/edits";
 import { ALL_FAULTS, faultOf, OLD_LOG_FAULTS } from "./model/faults";
 import { expectCovered, forAll } from "./model/property";
-import { Restores, runRestore } from "./model/restore";
+import { DOWNLOADS, Restores, runRestore } from "./model/restore";
 import { Killed, Run } from "./model/run";
 import { addBackup } from "./model/up";
 import { Simulation, type Interruption } from "./simulation";
@@ -29,8 +29,8 @@ const round = fc.record({
   faults: sometimes(anyFault),
   command: fc.constantFrom("restore", "restore", "restore", "restore --start-over", "up"),
   backup: fc.nat(1),
-  interruption: fc.option(
-    fc.record({ at: fc.nat(80), fault: fc.option(anyFault, { nil: undefined, freq: 2 }) }),
+  interruption: fc.option<Interruption, undefined>(
+    fc.record({ at: fc.nat(90), fault: fc.option(anyFault, { nil: undefined, freq: 2 }) }),
     { nil: undefined },
   ),
   brokenWrite: fc.oneof(
@@ -45,6 +45,7 @@ const sequences = fc.record({
   hasWrongClock: fc.boolean(),
   rounds: fc.array(round, { minLength: 1, maxLength: 4 }),
   givesUp: fc.boolean(),
+  download: fc.constantFrom(...DOWNLOADS),
 });
 
 const UNFINISHED = "a restore of this cluster is not finished";
@@ -52,7 +53,7 @@ const UNFINISHED = "a restore of this cluster is not finished";
 type Sequence = typeof sequences extends fc.Arbitrary<infer T> ? T : never;
 
 async function play(
-  { size, hasWrongClock, rounds, givesUp }: Sequence,
+  { size, hasWrongClock, rounds, givesUp, download }: Sequence,
   trace: string[],
   covered: Set<string>,
 ): Promise<void> {
@@ -60,6 +61,7 @@ async function play(
   const simulation = new Simulation(firstDefinition(size, RELEASES[1]), trace, covered);
   const { project, network } = simulation;
   const restores = new Restores(project);
+  restores.download = download;
   simulation.allowsDowntime = true;
   expect(await simulation.up()).toBeUndefined();
   const backups = [0, 1].map(() => {
@@ -215,7 +217,7 @@ test("restore: prints the final state that it has saved, even if a different dat
         ],
         command: "restore",
         backup: 0,
-        interruption: { at: 27, fault: undefined },
+        interruption: { at: "write the phase switching", fault: undefined },
         brokenWrite: undefined,
       },
       {
@@ -223,11 +225,15 @@ test("restore: prints the final state that it has saved, even if a different dat
         faults: [{ fault: "lose the data", machine: 4 }],
         command: "restore",
         backup: 0,
-        interruption: { at: 9, fault: { fault: "delete the data while it runs", machine: 1 } },
+        interruption: {
+          at: "move the new data of b in",
+          fault: { fault: "delete the data while it runs", machine: 1 },
+        },
         brokenWrite: undefined,
       },
     ],
     givesUp: false,
+    download: "kept",
   };
   const covered = new Set<string>();
 
@@ -237,11 +243,17 @@ test("restore: prints the final state that it has saved, even if a different dat
 });
 
 test.for([
-  ["restore", false, [undefined, "no member was stopped", "members may be stopped"]],
-  ["restore --without-undo", true, [undefined, "members may be stopped"]],
+  ["restore", false, "kept", [undefined, "members may be stopped"]],
+  [
+    "restore with a second download",
+    false,
+    "no room",
+    [undefined, "no member was stopped", "members may be stopped"],
+  ],
+  ["restore --without-undo", true, "kept", [undefined, "members may be stopped"]],
 ] as const)(
   "%s: the revision never goes back, even if the members overtake it during any step",
-  async ([, withoutUndo, expected]) => {
+  async ([, withoutUndo, download, expected]) => {
     const outcomes = new Set<string | undefined>();
 
     for (let at = 0; at < 40; at += 1) {
@@ -249,6 +261,7 @@ test.for([
       const simulation = new Simulation(firstDefinition(3, RELEASES[1]), [], new Set());
       const { project, network } = simulation;
       const restores = new Restores(project);
+      restores.download = download;
       await simulation.up();
       const old = network.current!;
       const name = backupName(addBackup(project, "regular", old.revision));

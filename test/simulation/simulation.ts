@@ -11,7 +11,7 @@ import { endFreezes, hostsWithBlocker, hostsWithOldLog, isServing, REFUSALS, typ
 
 /** Without a fault, the run is killed. */
 export interface Interruption {
-  readonly at: number;
+  readonly at: number | string;
   readonly fault?: Fault | undefined;
 }
 
@@ -19,6 +19,8 @@ export class Simulation implements User {
   readonly project: Project;
   readonly network: Network;
   allowsDowntime = false;
+  /** Whether the last run has reached the point of its interruption. */
+  wasInterrupted = false;
   private readonly history: Definition[];
   /**
    * The leader became corrupt between the health check and a join, and forms a majority with its copies. No comparison
@@ -65,6 +67,7 @@ export class Simulation implements User {
       fault: fault && (() => trace.push(`  ${inject(fault, network)}`)),
     });
     const error = await run.outcome(command(run));
+    this.wasInterrupted = run.isInterrupted;
     if (error !== undefined && !(error instanceof CdktfEtcdError || error instanceof Killed)) throw error;
     if (error instanceof CdktfEtcdError && error.changed === "nothing") expect(run.changes).toEqual([]);
     run.changes.forEach((change) => this.covered.add(change.replace(/ (to )?\S+$/, "")));

@@ -19,19 +19,22 @@ export function expectCovered(covered: ReadonlySet<string>, events: readonly str
   ).toEqual([]);
 }
 
+/** Plays one sequence, and adds its calls to a failure. */
+export async function withTrace(play: (trace: string[]) => Promise<void>): Promise<void> {
+  const trace: string[] = [];
+  resetClock();
+  await play(trace).catch((cause: unknown) => {
+    throw new Error(`${String(cause)}\n${trace.join("\n")}`, { cause });
+  });
+}
+
 /** Fails with the shortest sequence that breaks the property, and with all calls that it has led to. */
 export function forAll<T>(
   sequences: fc.Arbitrary<T>,
   count: number,
   property: (sequence: T, trace: string[]) => Promise<void>,
 ): Promise<void> {
-  const traced = async (sequence: T): Promise<void> => {
-    const trace: string[] = [];
-    resetClock();
-    await property(sequence, trace).catch((cause: unknown) => {
-      throw new Error(`${String(cause)}\n${trace.join("\n")}`, { cause });
-    });
-  };
+  const traced = (sequence: T): Promise<void> => withTrace((trace) => property(sequence, trace));
   return fc.assert(fc.asyncProperty(sequences, traced), {
     seed: SEED,
     numRuns: count * FACTOR,

@@ -1,43 +1,47 @@
 /** Runs the real sequence of `restore` against the model. */
-import { planAccess, type PresentAccess } from "../../../lib/backups/access";
+import { isDeepStrictEqual } from "node:util";
 import type { Authentication } from "../../../lib/backups/auth-buckets";
 import {
   backupName,
-  type Backup,
-  type BackupKind,
   type OldDatabase,
   type Restore,
   type RestoreMachines,
 } from "../../../lib/backups/backup";
-import { dryRunRestore, restore, type RestoreIo } from "../../../lib/backups/restore";
-import { isPending } from "../../../lib/backups/restore-record";
+import { dryRunRestore, restore } from "../../../lib/backups/restore";
+import { parseRestore } from "../../../lib/backups/restore-schema";
 import type { RestoreRequest } from "../../../lib/backups/restore-source";
 import type { RestoreContext } from "../../../lib/backups/review";
-import { DamagedSnapshotError, type Snapshot } from "../../../lib/backups/snapshot-file";
+import type { Snapshot } from "../../../lib/backups/snapshot-file";
 import { placeholderMember } from "../../../lib/changes/cluster-state";
 import { ExternalError } from "../../../lib/common/errors";
+import { advance } from "./clock";
 import { minorOf, peerUrlOf, Violation, type Cluster, type Data, type Host, type Network } from "./cluster";
 import { ModelMachines, type Project } from "./machines";
-import { notModelled, poll, responder, TIMEOUT_MS } from "./requests";
+import { TIMEOUT_MS } from "./requests";
+import { ioOf, Workspace } from "./restore-io";
 import type { Run } from "./run";
-import { addBackup, storeOf } from "./up";
-import { NO_USERS } from "./users";
+import { storeOf } from "./up";
 
-interface ModelSnapshot extends Snapshot {
+/** A database, as a member has it, or as a file. */
+export interface Database {
+  readonly revision: number;
   readonly users: Authentication;
 }
 
-const usersOf = (snapshot: Snapshot): Authentication => (snapshot as ModelSnapshot).users;
+/** Follows what a restore can know, and what it decides. */
+export interface RestoreObserver {
+  /** A running member has sent its database. */
+  onShow(database: Database, hasQuorum: boolean): void;
+  /** The members have their new data directories. */
+  onPrepare(): void;
+  onStop(): void;
+  /** From now on, the members may have the data of this cluster. */
+  onSwitch(cluster: Cluster): void;
+  onDone(): void;
+}
 
-const snapshotOf = (file: string, revision: number, users = NO_USERS): ModelSnapshot => ({
-  label: file,
-  file,
-  revision,
-  keys: 1,
-  sizeBytes: 1,
-  version: undefined,
-  users,
-});
+/** What can become of the snapshot from which the plan reads the users. Only a kept one is the live undo. */
+export const DOWNLOADS = ["kept", "no room", "too old"] as const;
 
 /** A write of the record that fails. Over SSH, enough machines may have got it, so that the next run reads it. */
 interface BrokenWrite {
@@ -64,10 +68,8 @@ export class Restores {
   isStoreFull = false;
   /** The key `auth` of the definition. */
   auth: RestoreContext["cluster"]["auth"];
-  /** Is called when a restore makes its plan. */
-  onReview: ((hasQuorum: boolean) => void) | undefined;
-  /** Is called when a restore creates the data of a cluster. */
-  onPrepare: ((cluster: Cluster) => void) | undefined;
+  download: (typeof DOWNLOADS)[number] = "kept";
+  observer: RestoreObserver | undefined;
 
   constructor(readonly project: Project) {
     const { network } = project;
@@ -83,21 +85,23 @@ export class Restores {
   }
 }
 
-export const UNSAVED_USERS = "cannot read the users that the interrupted restore would have kept";
+export const UNSAVED_USERS = "cannot read the users from before the unfinished restore";
 
 const readableDisks = ({ hosts }: Network): Host[] =>
   [...hosts.values()].filter(({ disk }) => disk !== undefined && disk.isDamaged !== true);
 
 class ModelRestoreMachines implements RestoreMachines {
   readonly databaseBytes = 1;
-  /** The database in the temporary folder. */
-  copy: Data | undefined;
-  /** Whether this run has stored a snapshot of a member with a quorum. */
-  hasLiveUndo = false;
-  /** The users at the time of the plan, or those that an interrupted restore has saved. */
-  plannedUsers: Authentication | undefined;
   /** Whether clients wait for the start, and nothing justifies a delay. */
   mustHurry = false;
+  /** Whether the members are stopped, and have not been started with the new data. */
+  private isStopped = false;
+  /** The members whose databases were copied during the outage. */
+  private readonly copied = new Set<string>();
+  /** The cluster whose data this run has prepared last. */
+  private prepared: Cluster | undefined;
+  /** The users when the first preparation ended. There is time to keep a change before then without an outage. */
+  private usersAfterPreparing: Authentication | undefined;
   private writes = 0;
   private readonly project: Project;
   private readonly network: Network;
@@ -105,6 +109,7 @@ class ModelRestoreMachines implements RestoreMachines {
   constructor(
     private readonly restores: Restores,
     private readonly run: Run,
+    private readonly workspace: Workspace,
   ) {
     this.project = restores.project;
     this.network = run.network;
@@ -115,61 +120,102 @@ class ModelRestoreMachines implements RestoreMachines {
     await this.run.read(`write the phase ${record.phase}`, () => {
       const { after, isStored = true } = this.restores.brokenWrite ?? {};
       const isBroken = this.writes++ === after;
-      if (isStored || !isBroken) this.project.restore = record;
+      if (isStored || !isBroken) this.store(record);
       if (isBroken) throw new ExternalError("the record is partly written");
     });
+  }
+
+  private store(record: Restore): void {
+    const { project, prepared } = this;
+    const { observer } = this.restores;
+    const isNewPhase = record.phase !== project.restore?.phase;
+    project.restore = parseRestore(JSON.parse(JSON.stringify(record)), "the record");
+    if (!isNewPhase) return;
+
+    if (record.phase === "done") observer?.onDone();
+    if (record.phase !== "switching") return;
+    if (record.token !== prepared?.token) throw new Violation("the record does not name the prepared data");
+    observer?.onSwitch(prepared);
   }
 
   async prepare({ token, bumpRevision }: Restore, snapshot: Snapshot): Promise<void> {
     const { project, restores, run } = this;
     const { members, settings } = project.definition;
-    await run.read("delete the prepared data", () => restores.prepared.clear());
+    const { users, backup } = this.workspace.read(snapshot.file);
+    await run.read("delete the prepared data", () => {
+      if (this.mustHurry) throw new Violation("the data is prepared again during the outage");
+      if (token === this.prepared?.token) throw new Violation("a token is used for two preparations");
+      if (isDeepStrictEqual(users, this.prepared?.users))
+        throw new Violation("the same data is prepared twice");
+      restores.prepared.clear();
+    });
+
     const cluster = project.clusterOf(members, token, snapshot.revision + bumpRevision);
-    cluster.users = usersOf(snapshot);
-    restores.sources.set(cluster, snapshot.file);
-    restores.onPrepare?.(cluster);
+    cluster.users = users;
+    restores.sources.set(cluster, backup!);
     for (const { id, host } of cluster.entries) {
       const { revision, users } = cluster;
       const data = { cluster, id, revision, users, version: minorOf(settings["etcd.release"]!) };
       await run.read(`prepare ${host}`, () => restores.prepared.set(`${token}/${host}`, data));
     }
+    this.prepared = cluster;
+    this.usersAfterPreparing ??= this.network.current?.users;
+    restores.observer?.onPrepare();
   }
 
   async stop({ token, revision }: Restore): ReturnType<RestoreMachines["stop"]> {
-    const { project, network, restores } = this;
+    const { project, network, restores, workspace } = this;
+    const wasServing = network.isServing(network.current!);
     for (const host of network.running)
       await this.run.read(`stop ${host.name}`, () => {
         if (!project.definition.members.every((name) => restores.prepared.has(`${token}/${name}`)))
           throw new Violation(`${host.name} is stopped before all members have the new data`);
         host.process = undefined;
       });
-    const { current } = network;
-    this.mustHurry = this.plannedUsers === current!.users && this.hasLiveUndo && current!.revision < revision;
-    // The damage may be in pages that the machine does not read for the revision.
-    return [...network.hosts.values()].map(({ name, disk }, index) => ({
-      state: disk === undefined ? "no-data" : "clean",
-      database: disk && { member: name, revision: disk.isDamaged && index % 2 ? undefined : disk.revision },
-      authRevision: disk?.users?.isEnabled === true ? disk.users.revision : undefined,
-    }));
+
+    const { users, revision: lastRevision } = network.current!;
+    const areUsersKnown =
+      workspace.usersOfQuorum === users ||
+      (workspace.usersOfQuorum !== undefined && wasServing && this.usersAfterPreparing === users);
+    const isSaved = workspace.hasLiveUndo || project.restore?.withoutUndo === true;
+    this.mustHurry = areUsersKnown && isSaved && lastRevision < revision;
+    this.isStopped = true;
+    restores.observer?.onStop();
+
+    return [...network.hosts.values()].map(({ name, disk }, index) => {
+      // The damage may be in pages that the machine does not read for the revisions.
+      const reported = disk?.isDamaged === true && index % 2 === 1 ? undefined : disk;
+      return {
+        state: disk === undefined ? "no-data" : "clean",
+        database: disk && { member: name, revision: reported?.revision },
+        authRevision: reported?.users?.isEnabled === true ? reported.users.revision : undefined,
+      };
+    });
   }
 
   oldDataOf({ token }: Restore): string {
     return `data.before-${token}`;
   }
 
-  copyOldDatabase({ token }: Restore, { member }: OldDatabase): Promise<void> {
+  copyOldDatabase({ token }: Restore, { member }: OldDatabase, file: string): Promise<void> {
     return this.run.read(`copy the database of ${member}`, () => {
       if (this.mustHurry) throw new Violation("a database is copied before the restore is reported");
       const data = this.restores.oldData.get(`${token}/${member}`) ?? this.network.host(member).disk;
       if (data === undefined) throw new ExternalError(`the database of ${member} is gone`);
       if (data.isDamaged === true && member < "c") throw new ExternalError("dd: Input/output error");
-      this.copy = { ...data };
+      if (this.isStopped && data.isDamaged !== true) {
+        if (this.copied.has(member))
+          throw new Violation(`the database of ${member} is copied twice in the outage`);
+        this.copied.add(member);
+      }
+      this.workspace.write(file, data);
     });
   }
 
   async start({ token }: Restore): Promise<void> {
     const { project, network, restores, run } = this;
     const { members } = project.definition;
+    this.isStopped = false;
     const preparedFor = (name: string): Data | undefined => restores.prepared.get(`${token}/${name}`);
     const missing = members.filter((name) => (preparedFor(name) ?? network.host(name).disk) === undefined);
     if (missing.length > 0) throw new ExternalError(`the restored data of ${missing.join()} is missing`);
@@ -215,97 +261,7 @@ class ModelRestoreMachines implements RestoreMachines {
   }
 }
 
-function ioOf(restores: Restores, run: Run, machines: ModelRestoreMachines): RestoreIo {
-  const { project } = restores;
-  const { network } = project;
-  const store = (kind: BackupKind, revision: number, users?: Authentication): Backup => {
-    if (restores.isStoreFull && kind === "before-restore") throw new ExternalError("the undo is too large");
-    return addBackup(project, kind, revision, users);
-  };
-  /** The data of the most recent member that responds. */
-  const presentData = (): Data | undefined =>
-    network.running
-      .flatMap(({ name, process }) => (responder(network, name) ? process!.data : []))
-      .sort((a, b) => b.revision - a.revision || (b.users?.revision ?? 0) - (a.users?.revision ?? 0))[0];
-  const hasQuorum = (): boolean => presentData() !== undefined && network.isServing(network.current!);
-  /** Mirrors `readPresentState`. In the model, a quorum always shows its users. */
-  const presentAccess = (last: Restore | undefined, { withUsers }: RestoreContext): PresentAccess => {
-    if (hasQuorum() || withUsers === true || !isPending(last) || last.keepsUsers !== true)
-      return { authentication: presentData()?.users, isCurrent: hasQuorum() };
-    const { usersIn } = last;
-    if (usersIn === undefined) throw new ExternalError(UNSAVED_USERS);
-    return { authentication: project.usersInBackups.get(usersIn), isCurrent: true, usersIn };
-  };
-  const readDatabase = (_: string, label: string): Promise<Snapshot> =>
-    run.read(`read ${label}`, () => {
-      const { revision, users, isDamaged } = machines.copy!;
-      if (isDamaged === true) throw new DamagedSnapshotError(label, "cannot open it");
-      return snapshotOf(label, revision, users);
-    });
-  const serves = (name: string, revision: number): boolean => {
-    const { cluster, entry } = responder(network, name) ?? {};
-    return (
-      cluster !== undefined &&
-      network.isServing(cluster) &&
-      network.processOf(entry!)!.data.revision >= revision
-    );
-  };
-  return {
-    temporaryFile: () => "memory",
-    requireTemporarySpace: () => undefined,
-    rmSync: () => undefined,
-    fetchSnapshot: (backup) =>
-      run.read("fetch the backup", () => {
-        const name = backupName(backup);
-        return snapshotOf(name, backup.revision, project.usersInBackups.get(name));
-      }),
-    review: (source, last, context) =>
-      run.read("review", () => {
-        restores.onReview?.(hasQuorum());
-        const present = presentAccess(last, context);
-        machines.plannedUsers = present.authentication;
-        const access = planAccess(usersOf(source.snapshot), present, last, context);
-        return { ...source, presentRevision: presentData()?.revision ?? 0, access };
-      }),
-    replaceUsers: (snapshot, users) => run.read("replace the users", () => ({ ...snapshot, users })),
-    drill: ({ keys }) =>
-      run.read("test the copy", () => ({ keys }) as Awaited<ReturnType<RestoreIo["drill"]>>),
-    readAuthRevision: async () => {
-      if (!(await poll(() => run.read("check the users", hasQuorum))))
-        throw new ExternalError("cannot check the users: no leader");
-      return network.current!.users.revision;
-    },
-    sourceMembers: () =>
-      run.read("ask the members", () => {
-        const revision = presentData()?.revision ?? 0;
-        if (revision === 0) throw new ExternalError("no member responds");
-        return [
-          {
-            client: undefined as never,
-            name: "any",
-            release: "3.6.0",
-            revision,
-            sizeBytes: 1,
-            hasQuorum: hasQuorum(),
-          },
-        ];
-      }),
-    takeBackup: ({ revision, hasQuorum }, kind) =>
-      run.read("take a backup", () => {
-        machines.hasLiveUndo = hasQuorum;
-        return store(kind, revision, presentData()?.users);
-      }),
-    checkSnapshot: readDatabase,
-    unpack: notModelled,
-    storeSnapshot: (snapshot, { kind }) =>
-      run.read(`store ${snapshot.label}`, () => store(kind, snapshot.revision, usersOf(snapshot))),
-    untilServing: async (revision) => {
-      const allServe = (): boolean => project.definition.members.every((name) => serves(name, revision));
-      if (!(await poll(() => run.read("read the revisions", allServe))))
-        throw new ExternalError("a member does not serve the restored data");
-    },
-  };
-}
+const SLOW_ANSWER_MS = 120_000;
 
 export interface ModelRequest extends RestoreRequest {
   readonly withUsers?: boolean;
@@ -316,14 +272,16 @@ export interface ModelRequest extends RestoreRequest {
 export function runRestore(restores: Restores, run: Run, request: ModelRequest): Promise<unknown> {
   const { project } = restores;
   const release = project.definition.settings["etcd.release"]!;
-  const machines = new ModelRestoreMachines(restores, run);
+  const workspace = new Workspace();
+  const machines = new ModelRestoreMachines(restores, run, workspace);
   const command = request.dryRun === true ? dryRunRestore : restore;
   return command(request, project.restore, {
-    io: ioOf(restores, run, machines),
+    io: ioOf(restores, run, workspace),
     withUsers: request.withUsers,
     withoutUndo: request.withoutUndo,
     machines,
     store: storeOf(project),
+    savedMembers: project.savedMembers,
     cluster: {
       target: "ssh",
       name: "demo",
@@ -340,8 +298,8 @@ export function runRestore(restores: Restores, run: Run, request: ModelRequest):
       run.onLine(line);
     },
     timeoutMs: TIMEOUT_MS,
-    confirm: () => Promise.resolve(),
-    operator: notModelled,
+    confirm: () => run.read("ask", () => advance(restores.download === "too old" ? SLOW_ANSWER_MS : 0)),
+    operator: () => ({ name: "operator", hasPassword: false, grantRoot: () => [] }),
     withClient: (use) => use(undefined as never, undefined as never),
   });
 }

@@ -9,8 +9,11 @@ const MAX_CALLS = 5000;
 export class Killed extends Error {}
 
 export interface Interruption {
-  /** Even numbers are before a call, odd ones after it. A series of polls counts as one call. */
-  readonly at: number;
+  /**
+   * Even numbers are before a call, odd ones after it. A series of polls counts as one call. A title stands for the end
+   * of the first call that has it.
+   */
+  readonly at: number | string;
   /** @default - the run is killed */
   readonly fault?: (() => void) | undefined;
   /** Whether the fault is a hung disk. @default false */
@@ -32,6 +35,8 @@ export class Run {
   hasUnobservedFault = false;
   /** Only a request through Raft, or a failed move of the leadership, shows that a disk hangs. */
   hasUnseenHang = false;
+  /** Whether the run has reached the point of its interruption. */
+  isInterrupted = false;
   private isKilled = false;
   private points = 0;
   private calls = 0;
@@ -98,7 +103,7 @@ export class Run {
       this.network.pass(CALL_MS);
       const result = action();
       this.checkOneCluster();
-      if (isNew) this.interrupt();
+      if (isNew) this.interrupt(title);
       return result;
     } catch (error) {
       if (error instanceof Violation) this.violation = error;
@@ -115,8 +120,12 @@ export class Run {
       throw new Violation(`members with old data run beside those of ${restored.key}`);
   }
 
-  private interrupt(): void {
-    if (this.points++ !== this.interruption?.at) return;
+  private interrupt(finishedCall?: string): void {
+    const point = this.points++;
+    if (this.interruption === undefined || this.isInterrupted) return;
+    if (this.interruption.at !== point && this.interruption.at !== finishedCall) return;
+
+    this.isInterrupted = true;
     if (this.interruption.fault !== undefined) {
       this.interruption.fault();
       this.hasUnseenFault = this.hasUnobservedFault = true;
