@@ -8,6 +8,8 @@ import { etcdBinaries, type TestEtcd } from "../support/etcd";
 import { fill } from "../support/fill";
 import { LONG_MS } from "../support/timeouts";
 
+const LOCK_WARNING = "restart clients that use locks or elections";
+
 /** Without a terminal, nobody confirms, so this is what the user reads before the question. */
 async function beforeQuestion(project: BackupProject, options: string): Promise<string> {
   const output = await project.run(`restore ${LONG_TIMEOUT} ${options}`, 2);
@@ -25,7 +27,10 @@ test(
     };
     await project.run("up");
     const open = await project.take();
-    expect(await beforeQuestion(project, `--from ${open}`)).not.toMatch(/authentication|users|warning/);
+    const plan = await beforeQuestion(project, `--from ${open}`);
+    expect(plan.match(/.*(authentication|users|warning).*/g)).toEqual([
+      expect.stringContaining(LOCK_WARNING),
+    ]);
     // So many users need several pages in the database.
     const client = ClusterClient.open({ ...project.connection(), callTimeoutMs: 60_000 });
     onTestFinished(() => client.close());
@@ -68,7 +73,8 @@ test(
     const toOld = await beforeQuestion(project, `--from ${old} --with-users`);
     expect(toOld).toContain("users that will be deleted: operator\n");
     expect(toOld).toContain("users that will come back: 'früher'\n");
-    expect(toOld).toContain("restart clients that log in with a password, or use locks or elections");
+    expect(toOld).toContain("restart clients that log in with a password");
+    expect(toOld).toContain(LOCK_WARNING);
     expect(toOld).toContain("you will be locked out: operator does not have the role root");
     expect(toOld).toContain("use --user root, with the password from the time of the backup");
 

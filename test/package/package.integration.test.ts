@@ -134,7 +134,12 @@ test("package: an application can run the operations on a local cluster without 
     listed: { backups: results.taken },
     roll: { steps: [{ kind: "restart" }], verification },
     defrag: [{}],
-    restore: { phase: "done", backup: results.taken[0] },
+    restore: {
+      backup: results.taken[0],
+      revision: expect.any(Number) as number,
+      undo: { from: expect.stringMatching(/^before-restore_/) as string, withUsers: false },
+      verification,
+    },
     down: { wasDeployed: true },
   });
   const packages = loaded.map(packageOf);

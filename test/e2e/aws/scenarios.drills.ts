@@ -6,6 +6,7 @@
  * the undone edit and the quota resemble rows, but have steps of their own for this shared cluster.
  */
 import { beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { RESTORE_KEYS } from "../../../lib/cluster/bucket";
 import { MACHINE } from "../../../lib/rendering/machine-layout";
 import { SHORT_CHECK } from "../../support/aws/aws-project";
 import { DEPLOY, printed } from "../../support/aws/shared-steps";
@@ -13,6 +14,7 @@ import { awsDriver } from "../../support/drivers/aws";
 import { printedRestore, restoreLatest } from "../../support/drivers/restore-advice";
 import { FILL_ABOVE_LIMIT } from "../../support/fill";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
+import { deleteObject, overwriteObjects } from "../../support/lab/bucket-objects";
 import { Lab } from "../../support/lab/lab";
 import { Terminal } from "../../support/lab/terminal";
 import { succeeds } from "../../support/succeeds";
@@ -105,6 +107,20 @@ describe("scenarios on AWS", IN_LAB, () => {
     expect((await lab.change("up")).output).toContain("is not finished");
     expect(await succeeds(lab.change("restore"))).toContain("continuing the restore");
     await expectRestored(lab, load, backup);
+  });
+
+  test("restore and up: name an invalid record, and its remedy works", async () => {
+    const backup = await hourlyBackup(lab);
+    await overwriteObjects(lab, { [RESTORE_KEYS.record]: JSON.stringify({ phase: "evil" }) });
+    for (const command of [bed.up, ["restore", "--from", backup, "--yes"]]) {
+      const refusal = await bed.refuses(command);
+      expect(refusal).toMatch(/s3:\S+record\.json is not the record of a restore.*\n.*delete it/);
+      expect(refusal).not.toContain("evil");
+    }
+
+    await deleteObject(lab, RESTORE_KEYS.record);
+    await bed.succeeds(["restore", "--from", backup, "--dry-run"]);
+    await bed.converges();
   });
 
   test("two of three machines are lost with their disks: up refuses to exchange one, and restore recovers", async () => {

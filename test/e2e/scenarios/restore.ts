@@ -1,4 +1,4 @@
-/** The rows of the table for restores that are killed. They count the acknowledged writes, and compare the users. */
+/** The rows of the table for restores. They count the acknowledged writes, and compare the users. */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
@@ -13,11 +13,13 @@ import type { Scenario } from "./scenario";
 
 const FROM = { members: ["a", "b", "c"], auth: true } as const;
 const LOCAL_AND_SSH = { local: "drills", ssh: ["three members", 2] } as const;
+const ALL_TARGETS = { ...LOCAL_AND_SSH, aws: "drills" } as const;
 
 /** The output at which a restore is killed, on every target. */
 const MOMENTS = {
   preparing: /: prepared the \w+ data/,
   stopping: /: (process \d+ )?stopped/,
+  "preparing again": /preparing the data again[^]*: prepared the \w+ data/,
   switching: /: (moved its data|started)/,
   done: /restored cluster/,
   verifying: /verifying the cluster/,
@@ -89,6 +91,13 @@ async function changeComputer({ bed: { driver } }: Changed): Promise<void> {
   await rm(join(driver.folder, STATE_FOLDER), { recursive: true, force: true });
 }
 
+/** Stops all members cleanly, so that only their databases have the present users. */
+async function stopMembers({ bed }: Changed): Promise<void> {
+  // On AWS, `down` would destroy the machines.
+  if (bed.driver.target !== "aws") await bed.succeeds(["down", "--yes"]);
+  else await Promise.all(FROM.members.map((member) => bed.driver.damage(member, ":")));
+}
+
 /** Checks the users, their roles and a password, and the value that this user reads. */
 async function expectUsersAnd(colour: string, { bed, users }: Changed): Promise<void> {
   expect(await bed.etcdctl("--user shop:new get /shop/colour --print-value-only")).toBe(`${colour}\n`);
@@ -126,7 +135,7 @@ async function expectRestoredOnce(changed: Changed, output: string): Promise<voi
 
 /** Returns a row that leaves the cluster as it was defined, for the next one. */
 const row = (title: string, on: Scenario["on"], run: (changed: Changed) => Promise<void>): Scenario => ({
-  title: `killed restore: ${title}`,
+  title,
   on,
   from: FROM,
   async run(bed) {
@@ -137,9 +146,33 @@ const row = (title: string, on: Scenario["on"], run: (changed: Changed) => Promi
 });
 
 export const RESTORES: readonly Scenario[] = [
+  row("restore: stopped members keep their users, in one run", ALL_TARGETS, async (changed) => {
+    await stopMembers(changed);
+    const { output } = await changed.bed.succeeds([...firstCommand(changed), "--yes"]);
+    expect(output).toMatch(MOMENTS["preparing again"]);
+    await expectRestoredOnce(changed, output);
+  }),
   row(
-    "keeps the users and every write if each run gets one phase further, on a different computer",
-    { ...LOCAL_AND_SSH, aws: "drills" },
+    "killed restore: up cancels it during the second preparation, and the printed command finishes it",
+    ALL_TARGETS,
+    async (changed) => {
+      const { bed, load } = changed;
+      await stopMembers(changed);
+      await killAt(changed, "preparing again", firstCommand(changed));
+      await bed.succeeds(bed.up);
+      await load.acknowledgedAfter(Date.now(), 10);
+      expect((await load.check()).problems, "lost write").toEqual([]);
+      await expectUsersAnd("red", changed);
+
+      await stopMembers(changed);
+      const printed = continuation(await killAt(changed, "preparing again", firstCommand(changed)));
+      await changeComputer(changed);
+      await expectRestoredOnce(changed, (await bed.succeeds([...printed, "--yes"])).output);
+    },
+  ),
+  row(
+    "killed restore: keeps the users and every write if each run gets one phase further, on a different computer",
+    ALL_TARGETS,
     async (changed) => {
       // Until a member stops, the first command is the one that continues.
       await killAt(changed, "preparing", firstCommand(changed));
@@ -158,8 +191,8 @@ export const RESTORES: readonly Scenario[] = [
     },
   ),
   row(
-    "up cancels it while the members stop, and maintain works",
-    { ...LOCAL_AND_SSH, aws: "drills" },
+    "killed restore: up cancels it while the members stop, and maintain works",
+    ALL_TARGETS,
     async (changed) => {
       const { bed, load } = changed;
       await killAt(changed, "stopping", firstCommand(changed));
@@ -174,13 +207,21 @@ export const RESTORES: readonly Scenario[] = [
       await expectUsersAnd("red", changed);
     },
   ),
-  row("a plain restore continues it while the data is switched", LOCAL_AND_SSH, async (changed) => {
-    await killAt(changed, "switching", firstCommand(changed));
-    const { output } = await changed.bed.succeeds(PLAIN);
-    expect(output).toContain("continuing the restore");
-    await expectRestoredOnce(changed, output);
-  }),
-  row("is not repeated after a kill during the last check", LOCAL_AND_SSH, async (changed) => {
-    await expectRestoredOnce(changed, await killAt(changed, "verifying", firstCommand(changed)));
-  }),
+  row(
+    "killed restore: a plain restore continues it while the data is switched",
+    LOCAL_AND_SSH,
+    async (changed) => {
+      await killAt(changed, "switching", firstCommand(changed));
+      const { output } = await changed.bed.succeeds(PLAIN);
+      expect(output).toContain("continuing the restore");
+      await expectRestoredOnce(changed, output);
+    },
+  ),
+  row(
+    "killed restore: is not repeated after a kill during the last check",
+    LOCAL_AND_SSH,
+    async (changed) => {
+      await expectRestoredOnce(changed, await killAt(changed, "verifying", firstCommand(changed)));
+    },
+  ),
 ];

@@ -186,19 +186,17 @@ describe.skipIf(labProblem() !== undefined)("backups over SSH", { timeout: STEP_
     expect(await colour()).toBe("green");
   });
 
-  test("restore: uses new CAs only after pki init, and does not guess the users that it cannot read", async () => {
+  test("restore: uses new CAs only after pki init, and keeps the users of the databases", async () => {
     const [, name = ""] = /saved (\S+)/.exec(await lab.succeeds("backup", "take"))!;
     const restore = [...RESTORE, "--from", name];
+    await etcdctl(lab, "user", "add", "newcomer", "--no-password");
     await lab.shell("rm -r pki");
     expect(await refuses(lab, restore, ["etcd01"])).toContain("pki init");
     await lab.succeeds("pki", "init");
-    expect(await refuses(lab, restore, ["etcd01"])).toMatch(
-      /cannot read the present users[^]*add --with-users/,
-    );
-    expect(await lab.succeeds(...restore, "--with-users")).toContain(
-      "all clients will need new certificates",
-    );
+    expect(await lab.succeeds(...restore)).toContain("all clients will need new certificates");
     expect(await colour()).toBe("green");
+    expect(await etcdctl(lab, "user", "list")).toContain("newcomer\n");
+    await etcdctl(lab, "user", "delete", "newcomer");
   });
 
   test("up: deletes the user of a member's old name", async () => {

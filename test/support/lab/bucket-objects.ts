@@ -18,6 +18,10 @@ export async function overwriteObjects(
   });
 }
 
+export async function deleteObject(lab: Lab, key: string): Promise<void> {
+  await s3(lab, "delete_object", { Key: key });
+}
+
 /** The run that has the cluster's lock. */
 export async function lockHolder(lab: Lab): Promise<string | undefined> {
   // The object does not exist before the first change.

@@ -1,12 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { describe, expect, test } from "vitest";
+import { parseBackupName } from "../../../lib/backups/backup";
 import { chooseRecord, parseRecord, type SshRecord } from "../../../lib/targets/ssh/record";
 
 const address = (number: number): string => `192.0.2.${number}`;
 const ID = randomUUID();
 const BACKUP = "20261225T140500Z_r3214_k120_v3.6.14_etcd1.db.gz";
 const RESTORE = {
-  backup: { id: BACKUP, sizeBytes: 9 },
+  backup: { ...parseBackupName(BACKUP), id: BACKUP, sizeBytes: 9 },
   token: "prod-0123",
   members: "0a",
   revision: 9000,
@@ -56,11 +57,6 @@ describe("record", () => {
     expect(chooseRecord(found, local, defined.map(address))?.record).toEqual(expected);
   });
 
-  test("parseRecord: takes the facts of a backup from its name", () => {
-    const restore = { ...RESTORE, backup: { ...RESTORE.backup, member: "$(id)" } };
-    expect(record(5, [1], { restore }).restore?.backup.member).toBe("etcd1");
-  });
-
   test("parseRecord: accepts a restore without the optional fields, as earlier releases wrote it", () => {
     expect(record(5, [1], { restore: RESTORE }).restore).toMatchObject(RESTORE);
   });
@@ -85,6 +81,8 @@ describe("record", () => {
     { undo: `${BACKUP}; id` },
     { firstUndo: "$(id)" },
     { backup: { id: "../../etc/shadow", sizeBytes: 1 } },
+    { backup: { ...RESTORE.backup, member: "$(id)" } },
+    { backup: { ...RESTORE.backup, release: "3.6; id" } },
     { backup: null },
     { revision: "1; id" },
     { phase: "x" },
