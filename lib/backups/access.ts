@@ -56,7 +56,7 @@ export function planAccess(
   const before = withUsers && !present.isCurrent ? undefined : present.authentication;
   return {
     keepsUsers: kept !== undefined,
-    replacesUsers: before === undefined || !isSameAccess(restored, before) || hasForeignUsers(last),
+    replacesUsers: before === undefined || !isSameAccess(restored, before, cluster) || hasForeignUsers(last),
     keepsAuth,
     restored,
   };
@@ -79,8 +79,11 @@ function usersThatStay(
   return !isCurrent && isBackupNewer ? undefined : authentication;
 }
 
-const isSameAccess = (a: Authentication, b: Authentication): boolean =>
-  a.isEnabled === b.isEnabled && isDeepStrictEqual([a.users, a.roles], [b.users, b.roles]);
+/** Users that look as created give way to those of the next backup, so they differ from equal ones with a history. */
+const isSameAccess = (a: Authentication, b: Authentication, cluster: Cluster): boolean =>
+  a.isEnabled === b.isEnabled &&
+  isDeepStrictEqual([a.users, a.roles], [b.users, b.roles]) &&
+  isAsCreated(a, cluster) === isAsCreated(b, cluster);
 
 function needsAuth(
   { auth }: Cluster,

@@ -36,7 +36,7 @@ export async function usersThatCount(
   // Otherwise, that restore has found no users, or only those of a minority.
   const hadUsers = last.keepsUsers === true || last.withUsers === true;
   if (name === undefined) {
-    if (hadUsers) throw unsavedUsersError("no backup has them");
+    if (hadUsers || last.withoutUndo === true) throw unsavedUsersError("no backup has them");
     return { authentication: undefined, revision: 0, isCurrent: false, isProtected };
   }
 
@@ -91,8 +91,9 @@ export async function usersOfStopped(
   if (hasForeignUsers(record)) return { present: known, isAhead: false };
 
   const isAhead = newest !== undefined && hasLaterUsers(newest, planned.authentication);
-  if (context.withUsers === true)
-    {return { present: { ...known, isCurrent: planned.isCurrent && !isAhead }, isAhead };}
+  if (context.withUsers === true) {
+    return { present: { ...known, isCurrent: planned.isCurrent && !isAhead }, isAhead };
+  }
 
   const candidates = members.filter(
     (member) => !planned.isCurrent || hasLaterUsers(member, planned.authentication),

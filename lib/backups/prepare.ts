@@ -3,7 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { initialCluster } from "../cluster/cluster";
 import { planAccess, type PresentAccess } from "./access";
-import { backupName, type Restore } from "./backup";
+import type { Restore } from "./backup";
 import { usersThatCount } from "./late-users";
 import { presentAuthRevision, type PresentState } from "./present-state";
 import { earlierUsersIn, hasForeignUsers, hasMixedData, lastFinished } from "./restore-record";
@@ -44,7 +44,7 @@ export async function prepare(
 
   // A file is stored before its copy gets other users.
   const backup = "id" in facts ? facts : await io.storeSnapshot(snapshot, facts, context);
-  const firstUndo = unfinished?.firstUndo ?? unfinished?.undo;
+  const usersIn = earlierUsersIn(last);
   const record: Restore = {
     backup,
     token: newToken(context),
@@ -55,20 +55,21 @@ export async function prepare(
     time: backupTime(),
     lastFinished: lastFinished(last),
     replacesUnfinished: unfinished !== undefined,
-    firstUndo: firstUndo === backupName(backup) ? undefined : firstUndo,
+    // If no backup has the earlier users, a later undo only has the data of an unfinished restore.
+    firstUndo: usersIn === undefined ? undefined : (unfinished?.firstUndo ?? unfinished?.undo),
     withoutUndo,
     withUsers,
     keepsAuth: access.keepsAuth,
     // Until the phase `switching`, these describe the data that the members have.
     keepsUsers: access.keepsUsers === true || unfinished?.keepsUsers,
     replacesUsers: hasForeignUsers(last),
-    usersIn: earlierUsersIn(last),
+    usersIn,
   };
   const copy = await withPlannedUsers(snapshot, { inBackup, access }, context);
 
   // Preparing deletes the data that the unfinished restore needs, so that one must not be continued any more.
   if (last?.phase === "switching") {
-    await machines.write({ ...last, phase: "stopping", replacesUnfinished: true, usersIn: record.usersIn });
+    await machines.write({ ...last, phase: "stopping", replacesUnfinished: true, usersIn });
   }
   await createData(record, copy, context);
 

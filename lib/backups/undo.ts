@@ -346,7 +346,7 @@ export function undoAdvice(record: Restore, context: UndoContext, which = "this"
       `warning: the undo may lack the last writes, because members were killed or damaged; the write-ahead logs in the old data directories have them: ${context.machines.oldDataOf(record)}`,
     );
   }
-  if (firstUndo !== undefined) {
+  if (firstUndo !== undefined && firstUndo !== backupName(record.backup)) {
     lines.push(`to undo the unfinished restore as well, ${howToRestore(firstUndo, record, context)}`);
   }
   return lines;

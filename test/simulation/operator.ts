@@ -146,9 +146,10 @@ export class Operator {
 
   /** Checks that the printed commands have `--with-users` if they need it, and only then. */
   private checkAdvice(request: ModelRequest, last: Restore | undefined, record: Restore): void {
-    for (const line of this.advice) {
+    const ownAdviceFrom = this.advice.findIndex((line) => line.startsWith("if this is interrupted"));
+    for (const [index, line] of this.advice.entries()) {
       if (line.startsWith("to undo")) {
-        const { token } = line.includes("the previous restore") ? last! : record;
+        const { token } = index > ownAdviceFrom && ownAdviceFrom >= 0 ? record : last!;
         this.rule.checkUndo(line, backupIn(line), token);
       } else {
         const isAboutLast = this.hasContinued || line.startsWith("the last restore");

@@ -8,7 +8,7 @@ const command = `SIMULATION_SEED=${seed} SIMULATION_FACTOR=${factor} npm test --
 console.error(`to repeat this simulation: ${command}`);
 
 // These files read the variables when they are loaded.
-describe.each(["up", "restore", "dead-machine", "blocked"])(
+describe.each(["up", "restore", "restore-users", "dead-machine", "blocked"])(
   `seed ${seed}`,
   { timeout: 900_000 },
   async (name) => {

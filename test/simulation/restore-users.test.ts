@@ -65,7 +65,7 @@ const sequences = fc.record({
   size: fc.constantFrom(1, 3, 3),
   auth: fc.constantFrom<Restores["auth"]>(undefined, undefined, true, false),
   isIdle: fc.boolean(),
-  /** The users in two backups, and the present ones. */
+  /** The users in three backups. The last ones are also the present ones. */
   users: fc.tuple(anyUsers, anyUsers, anyUsers),
   /** Index of the first of these that the last member misses, because it has crashed. */
   missedFrom: fc.constantFrom<number | undefined>(undefined, undefined, 1, 2),
@@ -80,12 +80,12 @@ type Round = Sequence["rounds"][number] & {
 };
 type Script = Omit<Sequence, "rounds"> & { readonly rounds: readonly Round[] };
 
-/** Gives the cluster one set of users after the other, and returns the backups of the first two. */
+/** Gives the cluster one set of users after the other, and returns a backup of each. */
 function createHistory(simulation: Simulation, { users, missedFrom = Infinity }: Script): string[] {
   const { project, network } = simulation;
   const cluster = network.current!;
 
-  return users.flatMap((kind, index) => {
+  return users.map((kind, index) => {
     if (index === missedFrom && cluster.entries.length > 1) {
       simulation.change({ edits: [], faults: [faultNamed("crash", 2)] });
       network.settle();
@@ -94,7 +94,7 @@ function createHistory(simulation: Simulation, { users, missedFrom = Infinity }:
     const next = USERS[kind](cluster.users);
     if (index < missedFrom || next.revision > cluster.users.revision) cluster.users = next;
     network.settle();
-    return index < 2 ? backupName(addBackup(project, "regular", cluster.revision)) : [];
+    return backupName(addBackup(project, "regular", cluster.revision));
   });
 }
 
@@ -109,6 +109,8 @@ async function play(sequence: Script, trace: string[], covered: Set<string>): Pr
   await simulation.up();
   network.isIdle = sequence.isIdle;
   const backups = createHistory(simulation, sequence);
+  // An undo with the same revision and time would count as the same backup.
+  network.settle();
 
   for (const { faults, waitsADay, command, choice, flags, interruption, ...round } of sequence.rounds) {
     simulation.change({ edits: [], faults });
@@ -116,7 +118,7 @@ async function play(sequence: Script, trace: string[], covered: Set<string>): Pr
     restores.brokenWrite = round.brokenWrite;
     const { advice } = operator;
     const undo = command === "--from UNDO" ? project.restore?.undo : undefined;
-    const name = command === "plain" ? undefined : (undo ?? backups[choice % 2]);
+    const name = command === "plain" ? undefined : (undo ?? backups[choice % backups.length]);
 
     if (command === "up") await operator.up(interruption);
     else if (command === "printed" && advice.length > 0)
@@ -194,6 +196,8 @@ const ROUND: Round = {
 };
 /** A restore of the second backup, whose members serve before it is recorded as done. */
 const UNFINISHED = { choice: 1, brokenWrite: { after: 2, isStored: false } };
+/** Kills a restore when all members have the new data. */
+const KILLED = { interruption: { at: "read the revisions" } };
 const WITH_USERS = { flags: { ...NO_FLAGS, withUsers: true } };
 const WITHOUT_UNDO = { flags: { ...NO_FLAGS, withoutUndo: true } };
 
@@ -306,11 +310,30 @@ test.for<[string, Partial<Round>]>([
   }
 });
 
-test("restore: needs --with-users if an unfinished restore without an undo has replaced the users", async () => {
-  const flags = { ...NO_FLAGS, withUsers: true, withoutUndo: true };
-  const killed = { flags, interruption: { at: "read the revisions" } };
-  expect(await playRounds([killed, { choice: 1 }])).toContain("users in no backup");
+test("restore: needs --with-users after a chain of unfinished restores whose first one has no undo", async () => {
+  const first = { ...KILLED, flags: { ...NO_FLAGS, withUsers: true, withoutUndo: true } };
+  const later = [1, 0].map((choice) => ({ ...KILLED, ...WITH_USERS, choice }));
+  expect(await playRounds([first, ...later, { choice: 1 }])).toContain("users in no backup");
 });
+
+test("restore: needs --with-users if an unfinished restore without an undo has replaced a minority's users", async () => {
+  const first = { ...KILLED, ...WITHOUT_UNDO, faults: MINORITY, choice: 2 };
+  expect(await playRounds([first, { choice: 0 }], { missedFrom: 2 })).toContain("users in no backup");
+});
+
+test("restore: keeps a user deleted if an unfinished restore has brought the users of a new cluster", async () => {
+  const rounds = [{ ...KILLED, ...WITH_USERS }, { choice: 1 }];
+  expect(await playRounds(rounds, { users: ["created", "changed", "changed"] })).toContain(
+    "kept: from before an unfinished restore",
+  );
+});
+
+test("restore: prints the undo of the first unfinished restore, even if the second one has restored that undo", () =>
+  playRounds([
+    { ...KILLED, ...WITH_USERS, faults: DOWN },
+    { ...KILLED, command: "--from UNDO" },
+    { choice: 1 },
+  ]));
 
 test("restore: keeps authentication on if only the stopped members show it", () =>
   playRounds([{ faults: DOWN }], { users: ["none", "none", "changed"] }));

@@ -22,7 +22,7 @@ interface Switch {
   readonly users: Authentication;
   /** The users before it, or before the unfinished restore that has replaced them. */
   readonly earlier: readonly Present[];
-  /** The same for the first of several unfinished restores. */
+  /** The same for the first of several unfinished restores; empty if that one has no undo. */
   readonly first: readonly Present[];
   /** Whether it has replaced the users, or an unfinished restore before it has. */
   readonly hasReplaced: boolean;
@@ -42,7 +42,7 @@ const hasOwnUsers = (users: Authentication): boolean =>
 const databaseOf = ({ revision, users = NO_USERS }: Data): Database => ({ revision, users });
 
 const newestOf = (databases: readonly Database[]): Database | undefined =>
-  databases.toSorted((a, b) => b.users.revision - a.users.revision || b.revision - a.revision)[0];
+  databases.toSorted((a, b) => b.revision - a.revision || b.users.revision - a.users.revision)[0];
 
 const formatPresent = ({ newest, hasQuorum }: Present): string =>
   newest === undefined ? "no database" : `${formatUsers(newest.users)}${hasQuorum ? "" : " in a minority"}`;
@@ -111,7 +111,8 @@ export class UsersRule implements RestoreObserver {
     }
     this.covered.add(this.reasonForBackupUsers(earlier[0]!, backup) ?? this.describeKept(earlier[0]!));
 
-    const differs = ({ newest }: Present): boolean => !isSame(users, newest?.users);
+    const differs = ({ newest }: Present): boolean =>
+      !isSame(users, newest?.users) || hasOwnUsers(users) !== hasOwnUsers(newest!.users);
     // With --with-users, no database is copied only to compare its users.
     const isBlind =
       request.withUsers === true &&
@@ -120,7 +121,7 @@ export class UsersRule implements RestoreObserver {
     this.unfinished = {
       users,
       earlier,
-      first: unfinished?.first ?? earlier,
+      first: unfinished?.first ?? (hasUndo ? possible : []),
       hasReplaced: earlier.every(differs) || unfinished?.hasReplaced === true,
       mayHaveReplaced: earlier.some(differs) || isBlind || unfinished?.mayHaveReplaced === true,
       isSaved:
