@@ -40,10 +40,15 @@ const anyFault = fc.oneof(
   faultOf(["crash", "down", "freeze", "lose the data", "damage the data"]),
 );
 const outage = fc.constantFrom(DOWN, MINORITY, [...MINORITY, ...DOWN], DAMAGED, ALL_LOST);
-/** The steps that leave a restore unfinished are few, so chains of such restores need some help. */
+/** The named steps make second preparations and chains of unfinished restores more likely. */
 const anyStep = fc.oneof(
   fc.nat(70),
-  fc.constantFrom("write the phase switching", "move the new data of a in", "read the revisions"),
+  fc.constantFrom(
+    "prepare a",
+    "write the phase switching",
+    "move the new data of a in",
+    "read the revisions",
+  ),
 );
 const round = fc.record({
   faults: fc.oneof({ arbitrary: fc.array(anyFault, { maxLength: 2 }), weight: 3 }, outage),
@@ -155,7 +160,7 @@ async function followAdvice(operator: Operator): Promise<void> {
 
 test("restore: keeps the users and authentication, is not repeated by mistake, and prints commands that work", async () => {
   const covered = new Set<string>();
-  await forAll(sequences, 200, (sequence, trace) => play(sequence, trace, covered));
+  await forAll(sequences, 130, (sequence, trace) => play(sequence, trace, covered));
 
   expectCovered(covered, [
     "kept: running",

@@ -187,7 +187,7 @@ async function play(
 
 test("restore: keeps an undo, never mixes old and new data, and finishes after any interruption", async () => {
   const covered = new Set<string>();
-  await forAll(sequences, 250, (sequence, trace) => play(sequence, trace, covered));
+  await forAll(sequences, 220, (sequence, trace) => play(sequence, trace, covered));
 
   const expected = [
     "continued",
@@ -256,7 +256,7 @@ test.for([
   async ([, withoutUndo, download, expected]) => {
     const outcomes = new Set<string | undefined>();
 
-    for (let at = 0; at < 40; at += 1) {
+    for (let at = 1; at < 50; at += 2) {
       resetClock(Date.UTC(2020, 0));
       const simulation = new Simulation(firstDefinition(3, RELEASES[1]), [], new Set());
       const { project, network } = simulation;

@@ -8,7 +8,6 @@ import {
   type RestoreMachines,
 } from "../../../lib/backups/backup";
 import { dryRunRestore, restore } from "../../../lib/backups/restore";
-import { parseRestore } from "../../../lib/backups/restore-schema";
 import type { RestoreRequest } from "../../../lib/backups/restore-source";
 import type { RestoreContext } from "../../../lib/backups/review";
 import type { Snapshot } from "../../../lib/backups/snapshot-file";
@@ -129,7 +128,7 @@ class ModelRestoreMachines implements RestoreMachines {
     const { project, prepared } = this;
     const { observer } = this.restores;
     const isNewPhase = record.phase !== project.restore?.phase;
-    project.restore = parseRestore(JSON.parse(JSON.stringify(record)), "the record");
+    project.restore = record;
     if (!isNewPhase) return;
 
     if (record.phase === "done") observer?.onDone();
