@@ -184,7 +184,6 @@ test("restore: keeps the users and authentication, is not repeated by mistake, a
     "plain continues",
     "plain after a day",
     "repeat after done",
-    "repeat after stopping",
     "repeat after switching",
   ]);
 });
@@ -354,4 +353,9 @@ test("restore: prints only commands that work when it undoes an unfinished resto
 test("restore: refuses to repeat a finished restore after up has canceled its repetition", async () => {
   const stopped = { flags: { ...NO_FLAGS, startOver: true }, brokenWrite: { after: 1, isStored: false } };
   expect(await playRounds([{}, stopped, { command: "up" }, {}])).toContain("repeat after up");
+});
+
+test("restore: refuses to repeat a finished restore after a different one was killed", async () => {
+  const killed = { choice: 1, interruption: { at: "write the phase stopping" } };
+  expect(await playRounds([{}, killed, {}])).toContain("repeat after stopping");
 });
