@@ -19,6 +19,8 @@ export interface ComparedKey extends StoredKey {
   readonly state: KeyState;
   /** Revision of the key's last change in the cluster; 0 if it is missing. */
   readonly modRevision: number;
+  /** Revision at which the cluster's key was created; 0 if it is missing. */
+  readonly createRevision: number;
 }
 
 export interface PrefixPlan {
@@ -84,8 +86,12 @@ export async function compareKeys(
     let receivedBytes = 1;
     for (const [index, stored] of batch.entries()) {
       const [present] = responses[index]?.response_range.kvs.map(keyValueOf) ?? [];
-      const state = stateOf(stored, values[index]!, present);
-      compared.push({ ...stored, state, modRevision: Number(present?.modRevision ?? 0) });
+      compared.push({
+        ...stored,
+        state: stateOf(stored, values[index]!, present),
+        modRevision: Number(present?.modRevision ?? 0),
+        createRevision: Number(present?.createRevision ?? 0),
+      });
       receivedBytes += present?.value.length ?? 0;
     }
 

@@ -19,7 +19,7 @@ const PAGE_BYTES = 4096;
 /** How far etcd fills a page before it starts the next one: `FillPercent` in its server/storage/backend/batch_tx.go. */
 const FILLED_BYTES = 0.9 * PAGE_BYTES;
 /** What a record needs besides its key and value: bbolt's header, the revision, and the other fields of `KeyValue`. */
-const RECORD_OVERHEAD_BYTES = 64;
+const RECORD_OVERHEAD_BYTES = 56;
 /** The pages above the leaves of bbolt's tree add about 1%. */
 const BRANCH_FACTOR = 1.01;
 

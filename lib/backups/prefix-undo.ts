@@ -3,7 +3,7 @@ import type { ClusterClient } from "../client";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { backupName, type BackupFacts, type BackupStore } from "./backup";
-import type { PrefixPlan } from "./prefix-plan";
+import type { ComparedKey, PrefixPlan } from "./prefix-plan";
 import { oldestFirst } from "./select";
 import { sourceMembers, takeBackup, type BackupContext } from "./take";
 
@@ -27,15 +27,21 @@ export async function savePresentValues(client: ClusterClient, context: BackupCo
   return name;
 }
 
+export interface EarlierUndo {
+  readonly name: string;
+  /** The keys that existed in that backup, and got the restored value after it. */
+  readonly keys: readonly ComparedKey[];
+}
+
 /**
- * Returns the name of the undo of an earlier run that seems to have written some of the same keys. A new undo has only
- * the restored values for these. Of several such runs, it is that of the first.
+ * Looks for the undo of an earlier run that has replaced some of the same values, because a new undo only has the
+ * restored ones. Of several such runs, it returns that of the first.
  */
 export async function findEarlierUndo(
-  { keys }: PrefixPlan,
+  plan: PrefixPlan,
   source: BackupFacts,
   store: BackupStore,
-): Promise<string | undefined> {
+): Promise<EarlierUndo | undefined> {
   const undos = (await oldestFirst(store)).filter(
     (backup) =>
       backup.kind === "before-restore" &&
@@ -43,9 +49,13 @@ export async function findEarlierUndo(
       backupName(backup) !== backupName(source),
   );
 
-  const found = undos.find(({ revision }, index) => {
+  for (const [index, undo] of undos.entries()) {
+    const keys = plan.keys.equal.filter(
+      ({ createRevision, modRevision }) => createRevision <= undo.revision && modRevision > undo.revision,
+    );
+    // A later undo is closer to the changes that came after it.
     const nextRevision = undos[index + 1]?.revision ?? Infinity;
-    return keys.equal.some(({ modRevision }) => modRevision > revision && modRevision <= nextRevision);
-  });
-  return found && backupName(found);
+    if (keys.some(({ modRevision }) => modRevision <= nextRevision)) return { name: backupName(undo), keys };
+  }
+  return undefined;
 }

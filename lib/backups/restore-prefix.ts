@@ -184,39 +184,21 @@ function printPlan(
 
 async function apply(
   request: PrefixRequest,
-  { snapshot, facts, plan, space }: Reviewed,
+  reviewed: Reviewed,
   resume: string,
   context: PrefixContext,
 ): Promise<Outcome> {
+  const { snapshot, plan, space } = reviewed;
   const { signal, onLine, onStep, withClient } = context;
   await context.confirm();
   onLine(`if this is interrupted, continue with: ${resume}`);
   const resumeAdvice = `the restore is not finished; to continue it, run: ${resume}`;
 
-  let undo: string | undefined;
-  const undoAdvice: string[] = [];
-  if (replacesValues(plan)) {
-    const [earlier, saved] = await withAdvice(
-      resumeAdvice,
-      context,
-      async () =>
-        [
-          await findEarlierUndo(plan, facts, context.store),
-          await withClient((client) => savePresentValues(client, context)),
-        ] as const,
-    );
-
-    const putBack = (name: string): string =>
-      prefixCommand({ ...request, overwrite: true }, name, context.loginOptions);
-    undo = saved;
-    undoAdvice.push(`to put the replaced values back, run: ${putBack(saved)}`);
-    if (earlier !== undefined) {
-      undoAdvice.push(
-        `if this continues an interrupted run, its values are only in its own backup; to put back those too, run: ${putBack(earlier)}`,
-      );
-    }
-    undoAdvice.forEach((line) => onLine(line));
-  }
+  const undo = replacesValues(plan)
+    ? await withAdvice(resumeAdvice, context, () => saveUndo(request, reviewed, context))
+    : undefined;
+  const undoAdvice = undo?.advice ?? [];
+  undoAdvice.forEach((line) => onLine(line));
 
   onStep?.("writing the keys");
   context.onWrite();
@@ -232,12 +214,34 @@ async function apply(
   const created = count(plan.writes, "missing") - count(changed, "missing");
   const replaced = count(plan.writes, "different") - count(changed, "different");
 
-  onLine(
-    `created ${counted(created, "key")}${undo === undefined ? "" : `, and replaced ${counted(replaced, "value")}`}`,
-  );
+  const alsoReplaced = undo === undefined ? "" : `, and replaced ${counted(replaced, "value")}`;
+  onLine(`created ${counted(created, "key")}${alsoReplaced}`);
   if (changed.length > 0) {
     onLine(`skipped ${counted(changed.length, "key")} that changed after the plan: ${nameKeys(changed)}`);
   }
   undoAdvice.forEach((line) => onLine(line));
-  return { created, replaced, changedMeanwhile: changed.length, undo };
+  return { created, replaced, changedMeanwhile: changed.length, undo: undo?.name };
+}
+
+/** Backs up the present values. @returns the name of the backup, and the lines that say how to put them back */
+async function saveUndo(
+  request: PrefixRequest,
+  { facts, plan }: Reviewed,
+  context: PrefixContext,
+): Promise<{ name: string; advice: string[] }> {
+  const earlier = await findEarlierUndo(plan, facts, context.store);
+  const name = await context.withClient((client) => savePresentValues(client, context));
+
+  const putBack = (keys: readonly StoredKey[], from: string): string => {
+    // The backup may have no key with one of the other prefixes, which the command would refuse.
+    const prefixes = request.prefixes.filter((prefix) => keys.some(({ key }) => key.indexOf(prefix) === 0));
+    return prefixCommand({ prefixes, overwrite: true }, from, context.loginOptions);
+  };
+
+  const advice = [`to put the replaced values back, run: ${putBack(plan.keys.different, name)}`];
+  if (earlier !== undefined) {
+    const command = putBack(earlier.keys, earlier.name);
+    advice.push(`an earlier run seems to have replaced more values; to put back those too, run: ${command}`);
+  }
+  return { name, advice };
 }
