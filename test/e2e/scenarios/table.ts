@@ -11,6 +11,7 @@ import { AUTHENTICATION } from "./authentication";
 import { CLIENT_LOGINS } from "./client-logins";
 import { CLIENTS } from "./clients";
 import { RESTORES } from "./restore";
+import { PREFIX_RESTORES } from "./restore-prefix";
 import type { Scenario } from "./scenario";
 import { WATCHES } from "./watches";
 
@@ -356,6 +357,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...EDITS,
   ...REFUSALS,
   ...RESTORES,
+  ...PREFIX_RESTORES,
   ...REPAIRS,
   ...AUTHENTICATION,
   ...WATCHES,
