@@ -155,7 +155,9 @@ async function stop(prepared: Prepared, context: Context): Promise<Restore> {
   const { record, access, last } = await prepareAgain({ ...prepared, record: saved }, found.present, context);
 
   const { keepsUsers, replacesUsers, keepsAuth } = access;
-  const usersIn = hasForeignUsers(last) ? record.usersIn : (record.undo ?? record.usersIn);
+  // Since an unfinished restore saved the users, all but an outdated database may have been lost.
+  const hasLatestUsers = !hasForeignUsers(last) && revisionOf(record.undo) > revisionOf(record.usersIn);
+  const usersIn = hasLatestUsers ? record.undo : record.usersIn;
   const switching: Restore = { ...record, keepsUsers, replacesUsers, keepsAuth, usersIn, phase: "switching" };
   signal.throwIfAborted();
   await machines.write(switching);

@@ -332,6 +332,14 @@ test("restore: keeps a user deleted if an unfinished restore has brought the use
   );
 });
 
+// Found with the seed 581891.
+test("restore: prefers the users that an unfinished restore has saved to those of an outdated database", () => {
+  const killed = { interruption: { at: "write the phase switching" } };
+  return playRounds([killed, { ...killed, ...WITH_USERS, faults: MINORITY }, { choice: 1 }], {
+    missedFrom: 2,
+  });
+});
+
 test("restore: prints the undo of the first unfinished restore, even if the second one has restored that undo", () =>
   playRounds([
     { ...KILLED, ...WITH_USERS, faults: DOWN },
