@@ -110,7 +110,7 @@ test(
     await project.etcdctl("put /app/a 1");
 
     await use(v35);
-    const { output } = await project.restore(`--from ${old}`);
+    const { output } = await project.restore(`--from ${old} --with-users`);
     expect(output).toContain("warning: authentication will be turned on\n");
     expect(output).toContain("commands will need a user");
     expect(output).not.toContain("may lack");

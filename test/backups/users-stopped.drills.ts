@@ -121,8 +121,8 @@ describe("restore: stopped members", { timeout: LONG_MS }, () => {
     await project.etcdctl("put /app/b 1");
     await project.run("down");
     for (const file of ["etcd-0", "etcd-1"].map((name) => databaseOf(project, name))) {
-      // The length of the user's name now exceeds its record.
-      writeFileSync(file, readFileSync(file, "latin1").replaceAll("\n\x03new", "\n\x7fnew"), "latin1");
+      // The keys of the users are now out of order.
+      writeFileSync(file, readFileSync(file, "latin1").replaceAll("new\n\x03new", "zew\n\x03new"), "latin1");
     }
 
     expect((await project.restore()).output).toMatch(/warning: the database of etcd-[01] is damaged/);

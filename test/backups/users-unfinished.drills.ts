@@ -29,7 +29,7 @@ describe("restore: an undo", { timeout: LONG_MS }, () => {
     expect(await usersOf(project)).toEqual(["old"]);
     expect(await project.keys()).toEqual([]);
 
-    const killed = await killRestore(project, "continue with", `${replacing.undo} --start-over`);
+    const killed = await killRestore(project, STOPPED, `${replacing.undo} --start-over`);
     await project.restore(optionsAfter("continue with", killed));
     expect(await usersOf(project)).toEqual(["new", "newer"]);
   });

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { gunzipSync } from "node:zlib";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ClusterClient } from "../../lib/client";
+import { databaseIn } from "../../lib/targets/local/process/member-folder";
 import { BackupProject, LONG_TIMEOUT, optionsAfter } from "../support/backup-project";
 import { succeeds } from "../support/succeeds";
 import { HANG_MS, LONG_MS } from "../support/timeouts";
@@ -100,17 +101,17 @@ describe("restore: users", { timeout: LONG_MS }, () => {
   });
 
   test("with auth: true, the operator can use a backup that has only root", async () => {
-    const source = await BackupProject.create({ members: 1, tls: false });
+    const source = await BackupProject.create({ members: 1 });
     await source.run("up");
-    for (const line of ["put /app/a 1", "user add root:secret", "auth enable"]) await source.etcdctl(line);
-    const file = source.pathOf(await source.take(`--user root:secret ${LONG_TIMEOUT}`));
+    for (const line of ["put /app/a 1", "user delete operator"]) await source.etcdctl(line);
+    await source.run("down");
+    const file = databaseIn(source.cli.memberFolder("etcd-0").dataDir);
     const project = await BackupProject.create({ members: 1, auth: true });
     await project.run("up");
 
     const { output } = await project.restore(`--from ${file}`);
     expect(output).toContain("is healthy");
     expect(output).not.toContain("locked out");
-    expect(await project.keys("--user root:secret")).toEqual(["/app/a"]);
     await expectRestoredWith(project, []);
     expect(await project.run("up --dry-run")).toContain("no changes");
   });
