@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { constants, createGzip } from "node:zlib";
-import { CHUNK_BYTES } from "./chunks";
+import { CHUNK_BYTES, WRITE_OPTIONS } from "./chunks";
 
 /** How long the compression waits for more data when it has reached the end of an incomplete file. */
 const POLL_MS = 20;
@@ -34,7 +34,7 @@ export async function whileCompressing<T>(
   const signal = AbortSignal.any([interrupt, stop.signal]);
 
   let isComplete = false;
-  const output = createWriteStream(copy, { fd: openSync(copy, "w", 0o600) });
+  const output = createWriteStream(copy, { fd: openSync(copy, WRITE_OPTIONS.flags, WRITE_OPTIONS.mode) });
   const input = Readable.from(followFile(file, () => isComplete));
   const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: CHUNK_BYTES });
   const ended = pipeline(input, gzip, output, { signal }).catch((error: unknown) => stop.abort(error));
@@ -63,10 +63,12 @@ export async function whileCompressing<T>(
 async function* followFile(file: string, isComplete: () => boolean): AsyncGenerator<Buffer> {
   const handle = await open(file);
   try {
-    for (;;) {
+    for (let position = 0; ;) {
       // This comes before the read, because the last bytes may be appended during it.
       const wasComplete = isComplete();
-      const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(CHUNK_BYTES), 0, CHUNK_BYTES, null);
+      const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+      const { bytesRead } = await handle.read(buffer, 0, CHUNK_BYTES, position);
+      position += bytesRead;
       if (bytesRead === 0 && wasComplete) return;
 
       // This includes empty chunks, because a generator can only be stopped at a `yield`.

@@ -23,6 +23,7 @@ export async function saveSnapshotOf(
   { idleTimeoutMs = 60_000, reportEveryMs = 10_000 } = {},
 ): Promise<void> {
   onStep?.(`waiting for the snapshot of ${member.endpoint.label}`);
+  // `save` only appends. When it is repeated after a rejected token, earlier bytes may already be compressed.
   writeFileSync(file, "", { mode: WRITE_OPTIONS.mode });
 
   const save: MemberRequest<void> = async (etcd, options) => {
@@ -54,9 +55,7 @@ export async function saveSnapshotOf(
     }
 
     try {
-      // The call is repeated after a rejected token. It must not replace bytes that may be compressed already.
-      const output = createWriteStream(file, { ...WRITE_OPTIONS, flags: "a" });
-      await pipeline(stream, blobsOf, output, { signal });
+      await pipeline(stream, blobsOf, createWriteStream(file, WRITE_OPTIONS), { signal });
     } finally {
       clearTimeout(idle);
       clearInterval(report);

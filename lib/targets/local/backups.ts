@@ -86,7 +86,7 @@ export async function copy(from: string, to: string, start = 0): Promise<void> {
   const fd = openSync(from, constants.O_RDONLY | constants.O_NOFOLLOW);
   await pipeline(
     createReadStream(from, { fd, start, highWaterMark: CHUNK_BYTES }),
-    createWriteStream(to, { ...WRITE_OPTIONS, flags: "wx" }),
+    createWriteStream(to, { ...WRITE_OPTIONS, flags: "ax" }),
   );
 }
 
