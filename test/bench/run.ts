@@ -7,6 +7,7 @@ import { benchDistance } from "./distance";
 import { benchGrant } from "./grant";
 import { benchLarge } from "./large/steps";
 import { printCells } from "./measure";
+import { benchPrefix } from "./prefix";
 import { benchRestore } from "./restore";
 import { benchRoll } from "./roll";
 import { benchServices } from "./services";
@@ -38,6 +39,7 @@ const benches: Readonly<Record<string, () => string[][] | Promise<string[][]>>> 
   distance: () => benchDistance(FEW_ROUNDS),
   backup: () => benchBackup(1),
   restore: () => benchRestore(FEW_ROUNDS),
+  prefix: () => benchPrefix(FEW_ROUNDS),
 };
 
 /**
