@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { RestoreResult } from "../../lib/operations";
-import { BackupProject } from "../support/backup-project";
+import type { BackupProject } from "../support/backup-project";
 import { LONG_MS } from "../support/timeouts";
 import {
   editRecord,

@@ -36,7 +36,7 @@ async function withKilledRestore(checkout: string, phase: keyof typeof MOMENTS, 
   const { project, backup } = await withChangedUsers();
   const output = await killRestore(project, MOMENTS[phase], options, checkout);
   expect(JSON.parse(readFileSync(recordFile(project), "utf8"))).toMatchObject({ phase });
-  return { project, backup, resume: optionsAfter("continue with", output) };
+  return { project, backup, output };
 }
 
 describe("restore: a record that names the users' origin", { timeout: LONG_MS }, () => {
@@ -48,9 +48,9 @@ describe("restore: a record that names the users' origin", { timeout: LONG_MS },
     { phase: "switching", options: "", users: ["new"] },
     { phase: "switching", options: "--with-users", users: ["old"] },
   ] as const)("is finished, and can be undone: %j", async ({ phase, options, users }) => {
-    const { project, resume } = await withKilledRestore(checkout(), phase, options);
+    const { project, output: killed } = await withKilledRestore(checkout(), phase, options);
 
-    const { output, undo } = await project.restore(resume);
+    const { output, undo } = await project.restore(optionsAfter("continue with", killed));
     expect(output.includes("continuing the restore"), output).toBe(phase === "switching");
     await expectRestoredWith(project, users);
 
@@ -70,10 +70,10 @@ describe("restore: a record from when the backup's users always came", { timeout
   const checkout = useCheckout("89278de1");
 
   test("is finished, and its undo brings back the users", async () => {
-    const { project, resume } = await withKilledRestore(checkout(), "switching");
-    expect(await project.run("up", 4)).toContain("is not finished");
+    const { project } = await withKilledRestore(checkout(), "switching");
+    const refusal = await project.run("up", 4);
 
-    const { undo } = await project.restore(resume);
+    const { undo } = await project.restore(optionsAfter("to finish it", refusal));
     await expectRestoredWith(project, ["old"]);
     await project.restore(undo);
     expect(await usersOf(project)).toEqual(["new"]);

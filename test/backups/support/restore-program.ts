@@ -19,7 +19,8 @@ restore(JSON.parse(options) as RestoreOptions, io).then(
     console.log(
       JSON.stringify(result, (_, value: unknown) => (typeof value === "bigint" ? String(value) : value)),
     ),
-  ({ name, message, remedy }: CdktfEtcdError) => {
+  (error: unknown) => {
+    const { name, message, remedy } = error as CdktfEtcdError;
     console.error(`${name}: ${message}\n${remedy}`);
     process.exitCode = 1;
   },
