@@ -221,6 +221,21 @@ test.for([
   await expect(allKeys()).rejects.toThrow(RangeError);
 });
 
+test("keysBelow: finds a value beyond the first 4 GiB of a file", async () => {
+  const [pageCountAt, checksumAt] = [56, 72];
+  damage((bytes) => {
+    bytes.writeUInt32LE(2 ** 32 / pageSize, pageCountAt);
+    const fnv = (hash: bigint, byte: number) => BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+    bytes.writeBigUInt64LE([...bytes.subarray(16, checksumAt)].reduce(fnv, 0xcbf29ce484222325n), checksumAt);
+  });
+  // The new pages come after a hole, which takes no space on the disk.
+  await replaceBuckets(file, { key: new Map([[REVISION, Buffer.from("\x0a\x04/a/1\x2a\x03far")]]) });
+
+  const keys = await allKeys();
+  expect(keys[0]?.valueStart).toBeGreaterThan(2 ** 32);
+  expect(readValues(file, keys).map(String)).toEqual(["far"]);
+});
+
 test("keysBelow: rejects a database without the bucket of the keys", async () => {
   damage((bytes) => bytes.write("x", headerOf("key") - 1));
   await expect(allKeys()).rejects.toThrow('no bucket "key"');
