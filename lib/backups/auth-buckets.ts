@@ -5,6 +5,7 @@
  */
 import { Reader, Writer } from "protobufjs/minimal";
 import { ROOT } from "../access/users";
+import { ExternalError } from "../common/errors";
 import { readBucket, type Entries } from "./database-format";
 
 export interface User {
@@ -49,21 +50,41 @@ export function authenticationOf({
   };
 }
 
-/** Reads the users and roles of a database file. */
+/**
+ * Reads the users and roles of a database file. Damage must show here, because a restore may write them into a backup.
+ *
+ * @throws {ExternalError} if they are damaged
+ */
 export async function readAuthentication(file: string): Promise<Authentication> {
-  return authenticationOf({
-    auth: await readBucket(file, "auth"),
-    authUsers: await readBucket(file, "authUsers"),
-    authRoles: await readBucket(file, "authRoles"),
-  });
+  const read = (name: keyof AuthBuckets): Promise<Entries> => readBucket(file, name, { isRequired: true });
+  try {
+    const authRoles = await read("authRoles");
+    for (const role of authRoles.values()) fieldsOf(role);
+    return authenticationOf({ auth: await read("auth"), authUsers: await read("authUsers"), authRoles });
+  } catch (cause) {
+    if (!(cause instanceof RangeError)) throw cause;
+    throw new ExternalError(`cannot read the users and roles: ${cause.message}`, { cause });
+  }
+}
+
+/**
+ * Returns the tags and values of a protobuf message whose fields are all length-delimited.
+ *
+ * @throws {RangeError} if the message is damaged
+ */
+function fieldsOf(message: Buffer): (readonly [number, Uint8Array])[] {
+  const fields: (readonly [number, Uint8Array])[] = [];
+  for (const reader = Reader.create(message); reader.pos < reader.len;) {
+    // Unlike `string`, `bytes` does not accept a length beyond the end.
+    fields.push([reader.uint32(), reader.bytes()]);
+  }
+  return fields;
 }
 
 function decodeUser(value: Buffer): User {
-  const fields: (readonly [number, string])[] = [];
-  for (const reader = Reader.create(value); reader.pos < reader.len;) {
-    fields.push([reader.uint32(), reader.string()]);
-  }
-  const field = (wanted: number): string[] => fields.flatMap(([tag, text]) => (tag === wanted ? text : []));
+  const fields = fieldsOf(value);
+  const field = (wanted: number): string[] =>
+    fields.flatMap(([tag, bytes]) => (tag === wanted ? Buffer.from(bytes).toString() : []));
   return { passwordHash: field(USER_TAGS.password).join(), roles: field(USER_TAGS.role) };
 }
 

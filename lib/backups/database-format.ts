@@ -94,11 +94,15 @@ export const usedBytes = (start: Buffer): number =>
 /**
  * Reads all entries of a top-level bucket in a bbolt file.
  *
- * @returns no entries if there is no such bucket
+ * @returns no entries if there is no such bucket, unless it is required
  * @throws {RangeError} if the file is damaged
  */
-export function readBucket(file: string, name: string): Promise<Entries> {
-  return new Promise((resolve) => resolve(copyOf(walkBucket(file, name))));
+export function readBucket(
+  file: string,
+  name: string,
+  options?: { readonly isRequired?: boolean },
+): Promise<Entries> {
+  return new Promise((resolve) => resolve(copyOf(walkBucket(file, name, options))));
 }
 
 /**

@@ -114,15 +114,18 @@ describe("restore: stopped members", { timeout: LONG_MS }, () => {
     );
   });
 
-  test("a damaged database is skipped, even if it is the newest", async () => {
+  test.for([
+    ["users out of order", "new\n\x03new", "zew\n\x03new"],
+    ["a user that is cut off", "new\n\x03new", "new\n\x7fnew"],
+    ["no bucket of users", "authUsers", "authUserz"],
+  ] as const)("a database with %s is skipped, even if it is the newest", async ([, intact, damaged]) => {
     const { project } = await withChangedUsers({ members: 3 });
     await project.etcdctl(`get /app/a --endpoints ${project.cli.endpoints(3)[2]}`);
     await stopMembers(project, "etcd-2");
     await project.etcdctl("put /app/b 1");
     await project.run("down");
     for (const file of ["etcd-0", "etcd-1"].map((name) => databaseOf(project, name))) {
-      // The keys of the users are now out of order.
-      writeFileSync(file, readFileSync(file, "latin1").replaceAll("new\n\x03new", "zew\n\x03new"), "latin1");
+      writeFileSync(file, readFileSync(file, "latin1").replaceAll(intact, damaged), "latin1");
     }
 
     expect((await project.restore()).output).toMatch(/warning: the database of etcd-[01] is damaged/);
