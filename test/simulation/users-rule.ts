@@ -66,7 +66,7 @@ export class UsersRule implements RestoreObserver {
     private readonly covered: Set<string>,
   ) {}
 
-  /** Whether a restore cannot tell which users to keep, because those from before an unfinished one are in no backup. */
+  /** Whether a restore may not find the users from before an unfinished one, because no backup has them. */
   get mayLackUsers(): boolean {
     const { unfinished } = this;
     if (unfinished === undefined || unfinished.isSaved) return false;
