@@ -82,28 +82,43 @@ export async function compareKeys(
       return { batch, ...(await transact(member, { success })) };
     });
 
-    const values = readValues(file, batch);
-    let receivedBytes = 1;
-    for (const [index, stored] of batch.entries()) {
-      const [present] = responses[index]?.response_range.kvs.map(keyValueOf) ?? [];
-      compared.push({
-        ...stored,
-        state: stateOf(stored, values[index]!, present),
-        modRevision: Number(present?.modRevision ?? 0),
-        createRevision: Number(present?.createRevision ?? 0),
-      });
-      receivedBytes += present?.value.length ?? 0;
-    }
+    const found = batch.map((_, index) => responses[index]?.response_range.kvs.map(keyValueOf)[0]);
+    // Missing keys are the usual case, and their values are not needed yet.
+    const values = found.some((present) => present !== undefined) ? readValues(file, batch) : [];
+    compared.push(...batch.map((stored, index) => compareKey(stored, values[index], found[index])));
 
+    const receivedBytes = found.reduce((sum, present) => sum + (present?.value.length ?? 0), 1);
     const fittingKeys = Math.ceil((batch.length * BATCH_BYTES) / receivedBytes);
     window = Math.min(2 * batch.length, fittingKeys, maxOperations);
   }
   return compared;
 }
 
-function stateOf({ hasLease }: StoredKey, value: Buffer, present: KeyValue | undefined): KeyState {
+function compareKey(
+  stored: StoredKey,
+  value: Buffer | undefined,
+  present: KeyValue | undefined,
+): ComparedKey {
+  // An object from a spread would take more memory, which counts with many keys.
+  const { key, hasLease, valueStart, valueBytes } = stored;
+  return {
+    key,
+    hasLease,
+    valueStart,
+    valueBytes,
+    state: stateOf(stored, value, present),
+    modRevision: Number(present?.modRevision ?? 0),
+    createRevision: Number(present?.createRevision ?? 0),
+  };
+}
+
+function stateOf(
+  { hasLease }: StoredKey,
+  value: Buffer | undefined,
+  present: KeyValue | undefined,
+): KeyState {
   if (hasLease) return "leased";
   if (present === undefined) return "missing";
   if (present.leaseId !== "0") return "leased";
-  return present.value.equals(value) ? "equal" : "different";
+  return value?.equals(present.value) === true ? "equal" : "different";
 }
