@@ -103,6 +103,8 @@ export const PREFIX_RESTORES: readonly Scenario[] = [
       await bed.driver.damage("c", "true");
       await bed.changesNothing(() => bed.succeeds([...args, "--overwrite"]));
       await bed.undo();
+      // On AWS, `up` only waits for a stopped member.
+      if (bed.driver.target === "aws") await bed.driver.damage("c", "systemctl start etcd");
       await bed.converges();
       expect(await countValues(bed)).toEqual({ green: 400 });
       await bed.etcdctl("del /shop/ --prefix");
