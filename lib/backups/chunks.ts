@@ -1,5 +1,5 @@
 /** How to read and write files as large as a database. */
-import { createReadStream, type ReadStream } from "node:fs";
+import { createReadStream, createWriteStream, rmSync, type ReadStream, type WriteStream } from "node:fs";
 
 /** Size of one read, or of one output of zlib. With Node's defaults, the streams mostly wait for the event loop. */
 export const CHUNK_BYTES = 2 ** 20;
@@ -11,6 +11,12 @@ export const CHUNK_BYTES = 2 ** 20;
  * disk, it can overwrite earlier bytes, and report no error.
  */
 export const WRITE_OPTIONS = { flags: "a", mode: 0o600, highWaterMark: 4 * CHUNK_BYTES } as const;
+
+/** Opens a private file for a download, without the content of an earlier attempt. */
+export function writeChunks(file: string): WriteStream {
+  rmSync(file, { force: true });
+  return createWriteStream(file, WRITE_OPTIONS);
+}
 
 export const readChunks = (file: string, signal?: AbortSignal): ReadStream =>
   createReadStream(file, { highWaterMark: CHUNK_BYTES, signal });

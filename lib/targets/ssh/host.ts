@@ -1,10 +1,11 @@
 import type { ChildProcessWithoutNullStreams as Child } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { createReadStream, createWriteStream } from "node:fs";
+import { createReadStream } from "node:fs";
 import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import { writeChunks } from "../../backups/chunks";
 import { DEFAULT_DATA_DIR, type SshMachine } from "../../cluster/cluster";
 import { ExternalError, type Diagnostic } from "../../common/errors";
 import { singleQuoted } from "../../common/messages";
@@ -211,7 +212,7 @@ export class Host {
     const { signal } = this;
     const child = this.start([call]);
     child.stdin.end();
-    const copied = pipeline(child.stdout, sentData, createWriteStream(file, { mode: 0o600 }), { signal });
+    const copied = pipeline(child.stdout, sentData, writeChunks(file), { signal });
     const [stderr] = await Promise.all([text(child.stderr), copied, once(child, "close", { signal })]);
     if (child.exitCode !== 0) throw this.error(child.exitCode, stderr);
   }

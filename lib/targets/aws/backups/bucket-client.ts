@@ -2,10 +2,11 @@ import type * as Sdk from "@aws-sdk/client-s3";
 import type * as Cockatiel from "cockatiel";
 import type * as ProxyAgent from "https-proxy-agent";
 import { setMaxListeners } from "node:events";
-import { createReadStream, createWriteStream, statSync } from "node:fs";
+import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
+import { writeChunks } from "../../../backups/chunks";
 import { quotedCommand } from "../../../common/advice";
 import { ExternalError } from "../../../common/errors";
 import { lazyRequire } from "../../../common/lazy-require";
@@ -139,8 +140,7 @@ export class BucketClient {
     return this.transfer("download", object.key, async () => {
       const Range = offsetBytes === 0 ? undefined : `bytes=${offsetBytes}-`;
       const { Body } = await this.s3.getObject({ ...this.input(object), Range }, this.options);
-      const output = createWriteStream(file, { mode: 0o600 });
-      await pipeline([Body as Readable, ...(decompress ? [createGunzip()] : []), output]);
+      await pipeline([Body as Readable, ...(decompress ? [createGunzip()] : []), writeChunks(file)]);
     });
   }
 
