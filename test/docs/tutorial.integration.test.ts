@@ -110,7 +110,7 @@ describe.skipIf(labProblem() !== undefined)("a fresh clone", { timeout: HANG_MS 
   test("README.md: the commands in the table work in the tutorial's folder", async () => {
     const lines = README.match(/(?<=\| `)cdktf-etcd [^`]+/g) ?? [];
     expect(lines).toContain("cdktf-etcd monitoring");
-    await follow("cd -; cdktf-etcd up; cdktf-etcd etcdctl put /config/colour blue");
+    await follow("cd -; cdktf-etcd up; cdktf-etcd etcdctl put /a/colour blue");
     for (const line of lines) await follow(unattended(line).replace("NAME", "app"));
   });
 
