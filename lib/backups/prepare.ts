@@ -103,7 +103,7 @@ export async function prepareAgain(
   }
   if (isSameData) return { ...prepared, present, access };
 
-  context.onLine("preparing the data again, with these users");
+  context.onLine(`preparing the data again${access.keepsUsers === true ? ", with the present users" : ""}`);
   // Machines on AWS keep what they have prepared for a token.
   const record = { ...prepared.record, token: newToken(context) };
   const snapshot = await io.fitIntoQuota(await io.fetchSnapshot(record.backup, context), context);

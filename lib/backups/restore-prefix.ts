@@ -238,7 +238,10 @@ async function saveUndo(
     return prefixCommand({ prefixes, overwrite: true }, from, context.loginOptions);
   };
 
-  const advice = [`to put the replaced values back, run: ${putBack(plan.keys.different, name)}`];
+  const advice = [
+    `to put the replaced values back, run: ${putBack(plan.keys.different, name)}`,
+    "  that also reverts later changes with this prefix, so read its plan",
+  ];
   if (earlier !== undefined) {
     const command = putBack(earlier.keys, earlier.name);
     advice.push(`an earlier run seems to have replaced more values; to put back those too, run: ${command}`);

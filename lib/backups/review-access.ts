@@ -2,6 +2,7 @@
 import { managedUsers } from "../changes/member-users";
 import { quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
+import type { Progress } from "../common/print";
 import type { AccessPlan } from "./access";
 import type { Authentication } from "./auth-buckets";
 import { describeChanges, describeLockout, isRootIn, listOf, rootsWithPassword } from "./authentication";
@@ -14,12 +15,14 @@ export interface RestoredUsers {
    * result of an earlier one.
    *
    * @param users those that stay, or otherwise those of the backup
+   * @param onLine prints a line of the plan. @default - that of the restore
    * @throws if an application's user seems to have a name that cdktf-etcd needs for `auth: true`, such as `operator`
    */
   review(
     users: Authentication,
     plan: Pick<Restore, "keepsUsers" | "keepsAuth">,
     present?: Authentication,
+    onLine?: Progress["onLine"],
   ): Promise<void>;
   /** Creates the users that the members or `auth: true` need, if the restored cluster lacks them. */
   apply(): Promise<void>;
@@ -72,7 +75,7 @@ export async function reviewAccess(
   }
 
   // Users that take effect only now need the same checks as those of a backup.
-  await users?.review(chosen, { keepsUsers: kept !== undefined && !enablesAuth, keepsAuth }, present);
+  await users?.review(chosen, { keepsUsers: kept !== undefined && !enablesAuth, keepsAuth }, present, onLine);
   const lockout = describeLockout(present, restored, operator());
   if (lockout !== undefined) onLine(lockout);
 }

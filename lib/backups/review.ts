@@ -106,12 +106,16 @@ export async function review(
     context.withUsers !== true &&
     !hasForeignUsers(last) &&
     context.savedMembers?.length !== 0;
-  if (mayFindUsers && access.keepsUsers !== true) {
+  const isConditional = mayFindUsers && access.keepsUsers !== true;
+  if (isConditional) {
     onLine(
       "users, roles and passwords stay if the members' databases have their own; otherwise, this applies:",
     );
   }
-  await reviewAccess(access, inBackup.authentication, present.authentication, context);
+  await reviewAccess(access, inBackup.authentication, present.authentication, {
+    ...context,
+    onLine: (line) => onLine(isConditional ? line.replace(/^/gm, "  ") : line),
+  });
   return { snapshot, facts, inBackup, shown, present, access };
 }
 
@@ -131,11 +135,12 @@ function describeData(
   }
 
   lines.push(`will be lost: ${describeLoss(backup, member, last)}`);
-  if (member?.hasQuorum === true && !isPending(last)) {
+  if (backup.kind !== "before-restore" && member?.hasQuorum === true && !isPending(last)) {
     lines.push("to get back only some keys, with no outage and no loss, use --prefix");
   }
-  if (withoutUndo)
-    {lines.push("warning: no undo is saved; the present data stays in the old data directories");}
+  if (withoutUndo) {
+    lines.push("warning: no undo is saved; the present data stays in the old data directories");
+  }
   if (member?.hasQuorum === false && member.revision > backup.revision) {
     lines.push(
       `${member.name} has newer data; to keep it, first run \`${commandFor("backup take")} --without-quorum\``,

@@ -334,7 +334,7 @@ export function undoAdvice(record: Restore, context: UndoContext, which = "this"
   const lines = undo === undefined ? [] : [`to undo ${which}, ${howToRestore(undo, record, context)}`];
 
   if (record.withoutUndo === true) {
-    const withUsers = record.replacesUsers === true ? "add --with-users, and " : "";
+    const withUsers = record.replacesUsers !== false ? "add --with-users, and " : "";
     lines.push(
       `no undo was saved; to undo ${which}, ${withUsers}pass member/snap/db of the old data directories to --from: ${context.machines.oldDataOf(record)}`,
     );
@@ -360,7 +360,7 @@ function laterWritesAdvice(record: Restore, { machines }: UndoContext): string[]
 
 function howToRestore(
   name: string,
-  { replacesUsers }: Restore,
+  { replacesUsers = true }: Restore,
   { cluster, tools, loginOptions }: UndoContext,
 ): string {
   const run = `run: ${restoreCommand(name, { withUsers: replacesUsers }, loginOptions)}`;

@@ -14,6 +14,7 @@ import { commonNameOf } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { labelOf } from "../cluster/traits";
+import { quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
 import { withHeartbeat } from "../common/heartbeat";
 import { quoteForShell } from "../common/messages";
@@ -86,7 +87,8 @@ export interface RestoreResult extends Pick<UpResult, "verification" | "nextStep
  * within 24 hours of the last restore, or if the user declines the confirmation prompt
  * @throws {ExternalError} if the cluster is locked, or a step fails
  */
-export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResult> {
+export async function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResult> {
+  refuseNarrowerRequest(options);
   return withRestore("change", options, io, async (request, last, context) => {
     const { cluster, savedMembers } = context;
     const record = await restoreMembers(request, last, context);
@@ -114,6 +116,17 @@ export function restore(options: RestoreOptions, io: UpIo): Promise<RestoreResul
   });
 }
 
+/** Throws for options that only `restorePrefix` has. Without types, a program would otherwise lose all other keys. */
+function refuseNarrowerRequest(options: object): void {
+  const name = ["prefix", "overwrite", "dryRun"].find(
+    (key) => (Reflect.get(options, key) ?? false) !== false,
+  );
+  if (name === undefined) return;
+  throw new UsageError(`restore() replaces all keys, and has no option ${name}`, {
+    remedy: name === "dryRun" ? `run ${quotedCommand("restore --dry-run")}` : "call restorePrefix()",
+  });
+}
+
 /**
  * Does a dry run of {@link restore}: tests the backup without changing any member. For an SSH cluster, it also checks
  * the machines and downloads etcd for them.
@@ -131,13 +144,6 @@ async function withRestore<T>(
   io: Io,
   work: (request: RestoreRequest, last: Restore | undefined, context: RestoreContext) => Promise<T>,
 ): Promise<T> {
-  // Without types, a program could otherwise lose all other keys.
-  if (["prefix", "overwrite"].some((name) => Reflect.get(options, name) !== undefined)) {
-    throw new UsageError("restore() replaces all keys, and takes neither prefix nor overwrite", {
-      remedy: "call restorePrefix()",
-    });
-  }
-
   const [first, ...others] = [from].flat();
   const source = first === undefined ? queryOf(options) : sourceOf([first, ...others] as const);
   const request = { ...source, startOver };

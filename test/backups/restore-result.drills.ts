@@ -52,10 +52,10 @@ describe("restore()", { timeout: LONG_MS }, () => {
   test("refuses the options of restorePrefix(), and changes nothing", async () => {
     const { project } = await withChangedUsers();
     const pids = project.cli.pids();
-    for (const options of [{ prefix: "/app/" }, { prefix: "" }, { overwrite: true }]) {
+    for (const options of [{ prefix: "/app/" }, { prefix: "" }, { overwrite: true }, { dryRun: true }]) {
       const { code, output } = await startRestoreProgram(project, options).result;
       expect(code, output).toBe(1);
-      expect(output).toMatch(/UsageError: .*neither prefix nor overwrite\ncall restorePrefix/);
+      expect(output).toMatch(/UsageError: .*has no option \w+\n(call restorePrefix|run .*--dry-run)/);
     }
     expect(project.cli.pids()).toEqual(pids);
   });

@@ -31,14 +31,14 @@ const RESTART_WARNING = "warning: after the restore, restart clients that log in
 const ALREADY_CONFIRMED: AuthRequest = { isNew: false, review: () => undefined };
 
 export function restoredUsers(cluster: Cluster, context: BackupContext): RestoredUsers {
-  const { withClient, onLine, signal } = context;
+  const { withClient, signal } = context;
   let commands: string[] = [];
   let returningRoots: string[] = [];
   let hasPasswords = false;
   let appliesClients = false;
 
   return {
-    async review(state, { keepsUsers = false, keepsAuth = false }, before) {
+    async review(state, { keepsUsers = false, keepsAuth = false }, before, onLine = context.onLine) {
       const { isEnabled, users } = state;
       if (!keepsUsers) refuseConflicts(state, cluster);
       commands = [];
@@ -80,6 +80,7 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
         : addMemberUsers(cluster, context),
 
     advise() {
+      const { onLine } = context;
       for (const name of returningRoots) {
         onLine(
           `warning: restored the user ${quoteForShell(name)} with the role root; if it belongs to a removed member, run:`,
