@@ -8,6 +8,8 @@ export interface Operator {
   /** The etcd user name, from the password login or the client certificate; undefined if there is neither. */
   readonly name: string | undefined;
   readonly hasPassword: boolean;
+  /** Whether the client certificate is from `--cert`, and not from the definition. @default false */
+  readonly isCertificateGiven?: boolean;
   /**
    * Returns shell commands that grant the root role to the etcd user `operator`. Returns none if the cluster's
    * certificates are not managed by `cdktf-etcd pki`.

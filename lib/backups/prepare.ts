@@ -7,7 +7,8 @@ import type { Restore } from "./backup";
 import { usersThatCount } from "./late-users";
 import { presentAuthRevision, type PresentState } from "./present-state";
 import { earlierUsersIn, hasForeignUsers, hasMixedData, lastFinished } from "./restore-record";
-import { REVIEW_IO, type RestoreContext, type Review } from "./review";
+import type { RestoreContext } from "./restore-context";
+import { REVIEW_IO, type Review } from "./review";
 import { reviewAccess } from "./review-access";
 import { requireHigherRevision } from "./revision";
 import { replaceUsers, type Snapshot } from "./snapshot-file";
@@ -80,7 +81,11 @@ export async function prepare(
   // The stopped databases would show the change too, but then the outage would last as long as all of this.
   context.onLine("the users or roles have changed since the plan");
   const latest = await io.readPresentState({ kind: facts.kind, sizeBytes: 0 }, last, context);
-  if (!latest.isCurrent) return prepared;
+  if (!latest.isCurrent) {
+    if (latest.download !== undefined) io.rmSync(latest.download.file);
+    // The stopped databases then decide.
+    return { ...prepared, present: { ...present, isCurrent: hasForeignUsers(last) && present.isCurrent } };
+  }
   const saved = await withUndo(prepared, latest, context);
   return prepareAgain(saved, await usersThatCount(latest, last, context), context);
 }

@@ -2,14 +2,14 @@
 import { rmSync } from "node:fs";
 import { isAuthEnabled, readAuthRevision } from "../access/users";
 import { rootRoleRemedy } from "../changes/membership";
-import { isAboutUser, settle } from "../client";
+import { EndpointProblem, isAboutUser, settle } from "../client";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { humanizeBytes } from "../common/messages";
 import type { PresentAccess } from "./access";
 import { authenticationOf, readAuthentication, type Authentication } from "./auth-buckets";
 import type { BackupFacts, Restore } from "./backup";
 import { hasReplacedUsers, restoreCommand } from "./restore-record";
-import type { RestoreContext } from "./review";
+import type { RestoreContext } from "./restore-context";
 import { saveSnapshotOf } from "./save-snapshot";
 import { temporaryFile } from "./snapshot-file";
 import { AccessDeniedError, backupTime, sourceMembers, type BackupContext, type SourceMember } from "./take";
@@ -46,6 +46,8 @@ export async function readPresentState(
     const isProtected = error instanceof AccessDeniedError;
     if (!(error instanceof CdktfEtcdError) || error instanceof UsageError) throw error;
     if (members.length > 0 && !isProtected) throw error;
+    // The restored members would reject it too. For the definition's certificate, a restore may install a new CA.
+    if (isCertificateRejected(error) && context.operator().isCertificateGiven === true) throw error;
 
     // The restore that is undone may have locked the user out. The stopped members still give their final state.
     const isUndo = backup.kind === "before-restore" && context.withUsers === true;
@@ -55,6 +57,9 @@ export async function readPresentState(
     return { members: [], authentication: undefined, revision: 0, isCurrent: false, isProtected };
   }
 }
+
+const isCertificateRejected = (error: Error): boolean =>
+  error instanceof EndpointProblem && error.kind.startsWith("client-certificate-");
 
 function deniedRemedy(last: Restore | undefined): string {
   if (last?.undo === undefined || !hasReplacedUsers(last)) return rootRoleRemedy();

@@ -3,7 +3,8 @@
  * interruption, a new plan finds the written keys equal.
  */
 import { WATCH_MARK } from "../access/watch-mark";
-import { readRevision } from "../client";
+import { rootRoleRemedy } from "../changes/membership";
+import { isAboutUser, readRevision, settle } from "../client";
 import type { Cluster } from "../cluster/cluster";
 import { effectiveSettings } from "../cluster/settings";
 import { commandFor, quotedCommand } from "../common/advice";
@@ -20,10 +21,10 @@ import { estimateBytes, readSpace, requireRoom, type Space } from "./prefix-spac
 import { findEarlierUndo, savePresentValues } from "./prefix-undo";
 import { writeKeys } from "./prefix-write";
 import { fetchSource, type RestoreRequest } from "./restore-source";
-import type { Source } from "./review";
+import type { Source } from "./restore-context";
 import { DamagedSnapshotError } from "./snapshot-file";
 import { keysBelow, type StoredKey } from "./stored-keys";
-import { PROBE_KEY, type BackupContext } from "./take";
+import { AccessDeniedError, PROBE_KEY, type BackupContext } from "./take";
 import { requireTemporarySpace } from "./temporary-space";
 import { withAdvice } from "./with-advice";
 
@@ -133,7 +134,11 @@ function review(request: PrefixRequest, context: PrefixContext): Promise<Reviewe
   return context.withClient(async (client, { tls, callTimeoutMs = defaultCallTimeoutMs }) => {
     const session = new Session(client, signal);
     // A cluster that cannot be written to is refused before the download.
-    await session.send((member) => readRevision(member, PROBE_KEY), QUORUM_WITHIN_MS);
+    const probe = await settle(session.send((member) => readRevision(member, PROBE_KEY), QUORUM_WITHIN_MS));
+    if (!probe.ok) {
+      const { kind, message } = probe.problem;
+      throw isAboutUser(kind) ? new AccessDeniedError(message, { remedy: rootRoleRemedy() }) : probe.problem;
+    }
     const source = await fetchSource(request, context);
 
     onStep?.(`reading the keys of ${source.snapshot.label}`);

@@ -6,7 +6,7 @@ import { UsageError } from "../common/errors";
 import { backupName, parseBackupName, type Restore } from "./backup";
 import { findRepetition, findWrongBackup, mistakeError, type Mistake } from "./repeat";
 import { hasMixedData } from "./restore-record";
-import type { Source } from "./review";
+import type { Source } from "./restore-context";
 import { selectBackup, type BackupQuery } from "./select";
 import { unpack, type Snapshot } from "./snapshot-file";
 import { backupTime, fetchSnapshot, type BackupContext } from "./take";

@@ -2,36 +2,10 @@
 import { managedUsers } from "../changes/member-users";
 import { quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
-import type { Progress } from "../common/print";
 import type { AccessPlan } from "./access";
 import type { Authentication } from "./auth-buckets";
 import { describeChanges, describeLockout, isRootIn, listOf, rootsWithPassword } from "./authentication";
-import type { Restore } from "./backup";
-import type { RestoreContext } from "./review";
-
-export interface RestoredUsers {
-  /**
-   * Checks the etcd users before a restore, and prints which applications will lose access. A later call replaces the
-   * result of an earlier one.
-   *
-   * @param users those that stay, or otherwise those of the backup
-   * @param onLine prints a line of the plan. @default - that of the restore
-   * @throws if an application's user seems to have a name that cdktf-etcd needs for `auth: true`, such as `operator`
-   */
-  review(
-    users: Authentication,
-    plan: Pick<Restore, "keepsUsers" | "keepsAuth">,
-    present?: Authentication,
-    onLine?: Progress["onLine"],
-  ): Promise<void>;
-  /** Creates the users that the members or `auth: true` need, if the restored cluster lacks them. */
-  apply(): Promise<void>;
-  /**
-   * Prints commands that fix etcd's users after a restore has reverted them, e.g. to give an application its access
-   * back, or to delete the user of a removed member.
-   */
-  advise(): void;
-}
+import type { RestoreContext } from "./restore-context";
 
 /**
  * Prints what the restore does to the users. If they stay, it prints how those of the backup differ.

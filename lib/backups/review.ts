@@ -1,7 +1,4 @@
 /** What `restore` checks and prints before it asks for confirmation. */
-import type { ClusterState } from "../changes/cluster-state";
-import type { TimeLimit } from "../changes/time-limit";
-import type { Cluster } from "../cluster/cluster";
 import { effectiveSettings } from "../cluster/settings";
 import { labelOf } from "../cluster/traits";
 import { formatSize } from "../cluster/units";
@@ -11,42 +8,17 @@ import { counted, joinAnd } from "../common/messages";
 import { formatTime } from "../common/time";
 import { planAccess, type AccessPlan, type BackupAccess, type PresentAccess } from "./access";
 import { alarmsIn } from "./alarms";
-import type { Operator } from "./authentication";
-import type { Backup, BackupFacts, Restore, RestoreMachines } from "./backup";
+import type { BackupFacts, Restore } from "./backup";
 import { drill } from "./drill";
 import { USERS_IO, usersThatCount } from "./late-users";
 import { readPresentState, type PresentState } from "./present-state";
+import type { RestoreContext, Source } from "./restore-context";
 import { hasForeignUsers, isPending } from "./restore-record";
-import { reviewAccess, type RestoredUsers } from "./review-access";
+import { reviewAccess } from "./review-access";
 import { defragment, type Snapshot } from "./snapshot-file";
-import type { BackupContext, SourceMember } from "./take";
+import type { SourceMember } from "./take";
 import { requireTemporarySpace } from "./temporary-space";
 import type { UndoContext } from "./undo";
-
-export interface RestoreContext extends BackupContext, TimeLimit {
-  readonly cluster: Cluster;
-  readonly machines: RestoreMachines;
-  readonly operator: () => Operator;
-  /** Hooks that check the etcd users in the backup, and update them after the restore. @default - none */
-  readonly users?: RestoredUsers;
-  /** etcd's member list as an earlier command saved it. @default - unknown */
-  readonly savedMembers?: ClusterState["listed"] | undefined;
-  /** Whether the users of the backup replace the present ones (`--with-users`). @default false */
-  readonly withUsers?: boolean | undefined;
-  /** The options with which this run logs in, as words for any suggested `restore`. @default - none */
-  readonly loginOptions?: readonly string[];
-  /** The same, and the other options that a command needs to repeat this run, such as `--timeout`. @default - none */
-  readonly otherOptions?: readonly string[];
-  /** Whether to skip all backups of the data that a restore replaces (`--without-undo`). @default false */
-  readonly withoutUndo?: boolean | undefined;
-  /** Asks for confirmation, and throws unless the user agrees. */
-  readonly confirm: () => Promise<void>;
-}
-
-export interface Source {
-  readonly snapshot: Snapshot;
-  readonly facts: BackupFacts | Backup;
-}
 
 export interface Review extends Source {
   readonly inBackup: BackupAccess;

@@ -8,7 +8,8 @@ import {
   type OldDatabase,
   type Restore,
 } from "./backup";
-import type { RestoreContext, Review } from "./review";
+import type { RestoreContext } from "./restore-context";
+import type { Review } from "./review";
 
 /**
  * Safety margin that a restore may add to the last known etcd revision, so that clients do not see revisions go back.

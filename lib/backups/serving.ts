@@ -4,7 +4,7 @@ import { ExternalError } from "../common/errors";
 import { pollUntil } from "../common/poll";
 import { verify } from "../verification";
 import { disarmRestoredAlarms } from "./alarms";
-import type { RestoreContext } from "./review";
+import type { RestoreContext } from "./restore-context";
 import { PROBE_KEY } from "./take";
 
 const POLL_MS = 200;

@@ -11,7 +11,7 @@ import { reasonOf } from "../common/messages";
 import { backupName, parseBackupName, type Backup, type OldDatabase, type Restore } from "./backup";
 import type { PresentState } from "./present-state";
 import { hasMixedData, restoreCommand } from "./restore-record";
-import type { RestoreContext } from "./review";
+import type { RestoreContext } from "./restore-context";
 import {
   DamagedSnapshotError,
   explainFileError,
@@ -360,10 +360,13 @@ function laterWritesAdvice(record: Restore, { machines }: UndoContext): string[]
 
 function howToRestore(
   name: string,
-  { replacesUsers = true }: Restore,
+  { replacesUsers = true, keepsAuth }: Restore,
   { cluster, tools, loginOptions }: UndoContext,
 ): string {
-  const run = `run: ${restoreCommand(name, { withUsers: replacesUsers }, loginOptions)}`;
+  // The restore may have turned authentication on in an open cluster, and the next one would keep it on.
+  const wasOpen = replacesUsers && keepsAuth === false && cluster.auth !== false;
+  const command = restoreCommand(name, { withUsers: replacesUsers }, loginOptions);
+  const run = `${wasOpen ? "set auth: false, then " : ""}run: ${command}`;
   const { release = tools.release } = parseBackupName(name) ?? {};
   if (!isNewerThanTools(release, tools)) return run;
 

@@ -1,5 +1,5 @@
 /** How users write a prefix. It ends in `/` or `*`, so that nobody grants `/shop-admin/` by writing `/shop`. */
-import { quoteForShell } from "./messages";
+import { quoteForShell, singleQuoted } from "./messages";
 
 /** Returns what the selected keys begin with: `/shop/` for `/shop/*`, and `/shop` for `/shop*`. */
 export const parsePrefix = (text: string): string => (text.endsWith("*") ? text.slice(0, -1) : text);
@@ -8,7 +8,11 @@ export const parsePrefix = (text: string): string => (text.endsWith("*") ? text.
 export const writePrefix = (prefix: string): string => (prefix.endsWith("/") ? prefix : `${prefix}*`);
 
 /** Returns how to write a prefix in a shell. */
-export const formatPrefix = (prefix: string): string => quoteForShell(writePrefix(prefix));
+export function formatPrefix(prefix: string): string {
+  const word = quoteForShell(writePrefix(prefix));
+  // Unlike in a path, a tilde is not meant for the shell.
+  return word.startsWith("~") ? singleQuoted(word) : word;
+}
 
 /** Returns why a written prefix cannot be granted; undefined if it can. */
 export function prefixProblem(text: string): string | undefined {

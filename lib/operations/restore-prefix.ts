@@ -66,7 +66,7 @@ export async function restorePrefix(options: RestorePrefixOptions, io: Io): Prom
 
   const run = async (deployment: Deployment, onChange: OnChange, io: Io): Promise<RestorePrefixResult> => {
     refuseUnfinished(await deployment.readRestore(), repeated.otherOptions);
-    return withContext(cluster, deployment.backups(), options, io, (context) =>
+    return withContext(cluster, deployment.backups({ leavesReserve: true }), options, io, (context) =>
       restoreKeys(
         { ...source, prefixes, overwrite, dryRun },
         {

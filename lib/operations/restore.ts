@@ -4,7 +4,7 @@ import type { Operator } from "../backups/authentication";
 import type { Backup, Restore } from "../backups/backup";
 import { dryRunRestore, restore as restoreMembers } from "../backups/restore";
 import type { RestoreRequest } from "../backups/restore-source";
-import type { RestoreContext } from "../backups/review";
+import type { RestoreContext } from "../backups/restore-context";
 import { sourceOf } from "../backups/select";
 import { checkChecksums } from "../binaries/release-tarball";
 import { refuseBlocked } from "../changes/blocked";
@@ -204,6 +204,7 @@ function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {
   return {
     name: login?.split(":")[0] ?? commonName,
     hasPassword: login !== undefined,
+    isCertificateGiven: cert !== undefined,
     grantRoot: (users) => (tls?.pkiFolder === undefined ? [] : grantRootToOperator(users.includes(OPERATOR))),
   };
 }

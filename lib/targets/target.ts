@@ -124,9 +124,10 @@ export interface Deployment {
   /**
    * Returns the store with the cluster's backups.
    *
+   * @param options.leavesReserve whether to refuse a backup that takes the disk space that a running etcd needs
    * @throws {ExternalError} on AWS, if the cluster's bucket has not been deployed
    */
-  backups(): BackupStore;
+  backups(options?: { readonly leavesReserve?: boolean }): BackupStore;
   /**
    * Reads the saved progress of the latest restore, finished or not; undefined if there is none. On AWS without the
    * lock, an unreadable bucket gives a warning and undefined, too.

@@ -173,7 +173,7 @@ describe("plan", () => {
     for (const line of ["user add root:secret", "user grant-role root root", "auth enable"])
       await project.etcdctl(line);
 
-    await cluster.restore("--prefix /shop/ --yes", 4);
+    expect(await cluster.restore("--prefix /shop/ --yes", 4)).toContain("role root");
     const output = await cluster.restore("--prefix /shop/ --overwrite --user root:secret --yes");
     expect(output).not.toContain("secret");
     const undo = optionsAfter("to put the replaced values back", output);
@@ -216,6 +216,8 @@ describe("refusals", () => {
       ["--prefix '/shop**'", "more than one *"],
       ["--prefix", "must end in / or *"],
       ["--overwrite", "--overwrite requires --prefix"],
+      ["--user --prefix=/shop/", "--user needs a value"],
+      ["--prefix '~/'", "no keys with the prefix '~/'"],
       ["--prefix /shop/ --prefix /other/", "no keys with the prefix /other/"],
       ["--prefix /cdktf-etcd/", "no keys with the prefix"],
       ["--prefix /shop/ --with-users", "cannot be combined with --with-users"],

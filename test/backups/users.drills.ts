@@ -70,6 +70,34 @@ describe("restore: users", { timeout: LONG_MS }, () => {
     expect(gunzipSync(readFileSync(imported))).toEqual(gunzipSync(readFileSync(source.pathOf(backup))));
   });
 
+  test("stops no member if they reject the certificate of --cert", async () => {
+    const { project } = await withChangedUsers();
+    const other = await BackupProject.create({ members: 1 });
+    await other.run("pki init");
+    const { cert, key } = other.connection().tls;
+    await project.cli.write("other.crt", cert.toString());
+    await project.cli.write("other.key", key.toString());
+    const pids = project.cli.pids();
+
+    const failure = await project.run(`restore --yes --cert other.crt --key other.key ${LONG_TIMEOUT}`, 4);
+    expect(failure).toContain("certificate");
+    expect(project.cli.pids()).toEqual(pids);
+    expect(await project.keys()).toEqual([]);
+  });
+
+  test("the printed undo opens a cluster again that got its authentication from a file", async () => {
+    const { project: source, backup } = await withChangedUsers();
+    const project = await BackupProject.create({ members: 1, auth: "keep" });
+    await project.run("up");
+    const { output } = await project.restore(`--from ${source.pathOf(backup)}`);
+    expect(await isEnabled(project)).toBe(true);
+
+    await project.cli.define({ members: 1, auth: false });
+    await project.restore(optionsAfter("to undo this, set auth: false, then run", output));
+    expect(await isEnabled(project)).toBe(false);
+    expect(await usersOf(project)).toEqual([]);
+  });
+
   test("a move after a rehearsal brings the users of the final backup", async () => {
     const { project: source, backup: rehearsal } = await withChangedUsers();
     const project = await BackupProject.create({ members: 1, auth: true });

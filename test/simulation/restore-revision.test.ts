@@ -4,7 +4,8 @@ import { backupName } from "../../lib/backups/backup";
 import { resetClock, useSimulatedClock } from "./model/clock";
 import { RELEASES } from "./model/cluster";
 import { firstDefinition } from "./model/edits";
-import { Restores, runRestore, type ModelRequest } from "./model/restore";
+import { runRestore, type ModelRequest } from "./model/restore";
+import { Restores } from "./model/restores";
 import { addBackup } from "./model/up";
 import { Simulation } from "./simulation";
 

@@ -6,7 +6,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { Authentication } from "../../lib/backups/auth-buckets";
 import { backupName } from "../../lib/backups/backup";
 import { majorityOf, Violation, type Cluster, type Data } from "./model/cluster";
-import type { Database, ModelRequest, RestoreObserver, Restores } from "./model/restore";
+import type { ModelRequest } from "./model/restore";
+import type { Database, RestoreObserver, Restores } from "./model/restores";
 import { CREATED_USERS, enableAuth, formatUsers, NO_USERS } from "./model/users";
 
 /** One answer to the question which users a cluster has. A fault during a run can make several answers right. */

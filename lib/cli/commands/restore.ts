@@ -54,6 +54,8 @@ async function run(signal: AbortSignal, { prefix, overwrite, ...options }: Optio
     return EXIT.ok;
   }
   if (overwrite !== undefined) throw new UsageError("--overwrite requires --prefix");
+  // With an empty variable, `--user $NAME --prefix=/a/` would restore all keys.
+  if (options.user?.startsWith("--") === true) throw new UsageError("--user needs a value");
 
   const { rehearseRestore, restore } = await import("../../operations/restore.js");
   const { printOutcome, showWait } = await import("../output/verification.js");

@@ -4,7 +4,7 @@ import { etcdctlCommand } from "../../access/revocation";
 import { ROOT } from "../../access/users";
 import type { Authentication } from "../../backups/auth-buckets";
 import { isRootIn, listOf } from "../../backups/authentication";
-import type { RestoredUsers } from "../../backups/review-access";
+import type { RestoredUsers } from "../../backups/restore-context";
 import type { BackupContext } from "../../backups/take";
 import { conflictOf, managedUsers, memberUsers, updateUsers } from "../../changes/member-users";
 import type { Cluster } from "../../cluster/cluster";

@@ -9,7 +9,6 @@ import {
 } from "../../backups/backup";
 import { missingDataProblem } from "../../backups/empty-cluster";
 import { sha256OfFile } from "../../binaries/tarball";
-import { quotedCommand } from "../../common/advice";
 import { ExternalError } from "../../common/errors";
 import { joinAnd, joinOr } from "../../common/messages";
 import { printNotice, type Progress } from "../../common/print";
@@ -40,8 +39,8 @@ interface Copy {
 
 interface StoreOptions extends OpenOptions {
   /**
-   * Whether to refuse a routine backup that would leave too little disk space for etcd. Restores leave this off, so
-   * that it cannot block them.
+   * Whether to refuse a routine backup that would leave too little disk space for etcd. Restores of all keys leave this
+   * off, so that it cannot block them.
    *
    * @default false
    */
@@ -146,15 +145,16 @@ export class SshBackupStore implements BackupStore {
     );
     const options = machines.map((machine) => `--machine ${machine}`);
     throw new ExternalError(`the copies of ${id} on ${joinAnd(names)} differ`, {
-      remedy: `one may be forged; to choose the machine that you trust, run ${quotedCommand("restore")}, \`backup get\` or \`backup drill\` with ${joinOr(options)}`,
+      remedy: `one may be forged; to choose the machine that you trust, add ${joinOr(options)} to your command (\`restore\`, \`backup get\` or \`backup drill\`)`,
     });
   }
 
   /** Uploads a backup to the backup folder of each usable machine. Never deletes older backups to make room. */
   async add(file: string, facts: BackupFacts): Promise<Backup> {
     const backup = { ...facts, id: backupName(facts), sizeBytes: statSync(file).size };
-    // Backups of the other kinds are the first step of a recovery.
-    const leavesReserve = this.options.leavesReserve === true && facts.kind === "regular";
+    // These kinds are the first step of a recovery.
+    const leavesReserve =
+      this.options.leavesReserve === true && !["no-quorum", "suspect"].includes(facts.kind);
     // The space that is reserved for etcd is the same as for hourly backups.
     const store: Call = ["store_backup", this.folder, backup.id, backup.sizeBytes, String(leavesReserve)];
     // The mark is a file of its own, so that the backup's name stays that of a regular backup.

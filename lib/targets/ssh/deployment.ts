@@ -79,8 +79,8 @@ export class SshDeployment implements Deployment {
     return this.fleet.own.filter((host) => this.fleet.installedOn(host).forcing.isInEnvFile);
   }
 
-  backups(): SshBackupStore {
-    return new SshBackupStore(this.fleet, this.options, this.io);
+  backups({ leavesReserve = false } = {}): SshBackupStore {
+    return new SshBackupStore(this.fleet, { ...this.options, leavesReserve }, this.io);
   }
 
   readRestore(): Promise<Restore | undefined> {

@@ -8,7 +8,7 @@ import { backupTime, type SourceMember } from "../../../lib/backups/take";
 import { ExternalError } from "../../../lib/common/errors";
 import { Violation, type Data } from "./cluster";
 import { notModelled, poll, responder } from "./requests";
-import type { Database, Restores } from "./restore";
+import type { Database, Restores } from "./restores";
 import type { Run } from "./run";
 import { addBackup } from "./up";
 import { NO_USERS } from "./users";
