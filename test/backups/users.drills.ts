@@ -95,7 +95,7 @@ describe("restore: users", { timeout: LONG_MS }, () => {
     await project.cli.define({ members: 1, auth: false });
     await project.restore(optionsAfter("to undo this, set auth: false, then run", output));
     expect(await isEnabled(project)).toBe(false);
-    expect(await usersOf(project)).toEqual([]);
+    expect(await project.etcdctl("user list")).toBe("");
   });
 
   test("a move after a rehearsal brings the users of the final backup", async () => {
