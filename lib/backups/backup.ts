@@ -225,6 +225,8 @@ export interface RestoreMachines {
   readonly members?: readonly { readonly name: string }[];
   /** Size of the largest member database before the restore. May be 0 (unknown) until `prepare` has finished. */
   readonly databaseBytes: number;
+  /** How many members run, as their machines report it by the end of `prepare`. @default - unknown */
+  readonly runningMembers?: number;
   write(restore: Restore): Promise<void>;
   /**
    * Restores the snapshot into a new data directory for each member, next to the directory in use. Deletes directories

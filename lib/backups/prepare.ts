@@ -5,7 +5,7 @@ import { initialCluster } from "../cluster/cluster";
 import { planAccess, type PresentAccess } from "./access";
 import type { Restore } from "./backup";
 import { usersThatCount } from "./late-users";
-import { presentAuthRevision, type PresentState } from "./present-state";
+import { presentAuthRevision, requireRoute, type PresentState } from "./present-state";
 import { earlierUsersIn, hasForeignUsers, hasMixedData, lastFinished } from "./restore-record";
 import type { RestoreContext } from "./restore-context";
 import { REVIEW_IO, type Review } from "./review";
@@ -73,6 +73,7 @@ export async function prepare(
     await machines.write({ ...last, phase: "stopping", replacesUnfinished: true, usersIn });
   }
   await createData(record, copy, context);
+  requireRoute(shown, context);
 
   const planned = { record, inBackup, present, access, last, running: { corrupt: [] } };
   const prepared = await withUndo(planned, shown, context);

@@ -2,7 +2,9 @@
 import { rmSync } from "node:fs";
 import { isAuthEnabled, readAuthRevision } from "../access/users";
 import { rootRoleRemedy } from "../changes/membership";
-import { EndpointProblem, isAboutUser, settle } from "../client";
+import { EndpointProblem, isAboutUser, isOutOfReach, settle } from "../client";
+import { quorum } from "../cluster/cluster";
+import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { humanizeBytes } from "../common/messages";
 import type { PresentAccess } from "./access";
@@ -20,6 +22,8 @@ export interface PresentState extends PresentAccess {
   readonly members: readonly SourceMember[];
   /** The unchecked snapshot of the first member, which becomes the undo; undefined if it is not kept. */
   readonly download?: { readonly file: string; readonly time: string } | undefined;
+  /** Why this machine reaches no member, if the cause may be the network. */
+  readonly whyUnreachable?: string | undefined;
 }
 
 export const WITH_USERS = "to restore the users of the backup instead, add --with-users";
@@ -54,8 +58,30 @@ export async function readPresentState(
     if (isProtected && !isUndo) throw new AccessDeniedError(error.message, { remedy: deniedRemedy(last) });
 
     context.onLine(`cannot read the present state: ${error.message}`);
-    return { members: [], authentication: undefined, revision: 0, isCurrent: false, isProtected };
+    // Other problems come from a member, e.g. if it hangs, or after a change of `tls`.
+    const isUnreachable = error instanceof EndpointProblem ? isOutOfReach(error.kind) : !isProtected;
+    const whyUnreachable = isUnreachable ? error.message : undefined;
+    return {
+      members: [],
+      authentication: undefined,
+      revision: 0,
+      isCurrent: false,
+      isProtected,
+      whyUnreachable,
+    };
   }
+}
+
+/**
+ * Refuses to stop a running cluster that this machine cannot reach, because the restore could not finish.
+ *
+ * @throws {ExternalError}
+ */
+export function requireRoute({ whyUnreachable }: PresentState, { machines, cluster }: RestoreContext): void {
+  if (whyUnreachable === undefined || (machines.runningMembers ?? 0) < quorum(cluster.members.length)) return;
+  throw new ExternalError(`the members run, but this machine does not reach them: ${whyUnreachable}`, {
+    remedy: `see ${quotedCommand("verify")}`,
+  });
 }
 
 const isCertificateRejected = (error: Error): boolean =>

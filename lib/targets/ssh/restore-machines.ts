@@ -36,6 +36,10 @@ export class SshRestore implements RestoreMachines {
     return Math.max(0, ...this.hosts.map((host) => this.fleet.installedOn(host).databaseBytes));
   }
 
+  get runningMembers(): number {
+    return this.fleet.wanted.filter((host) => this.fleet.installedOn(host).isRunning).length;
+  }
+
   async write(restore: Restore): Promise<void> {
     // The record comes last, because after it, a second run would not clean up.
     if (restore.phase === "done" && this.fleet.record.restore?.phase !== "done") await this.cleanUp();

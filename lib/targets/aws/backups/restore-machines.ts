@@ -57,6 +57,8 @@ interface Reply {
   /** Whether the restore step failed because the member's disk has no room for a safety backup of its old data. */
   readonly isAboutUndo?: unknown;
   readonly databaseBytes?: unknown;
+  /** Whether etcd runs, in the reply to `ping`. */
+  readonly isRunning?: unknown;
   /** Latest etcd revision in a member's database, if it has one. Reported when the member is stopped for a restore. */
   readonly revision?: unknown;
   /** Revision of the users in that database, if authentication is enabled. */
@@ -79,6 +81,7 @@ export async function readRestore(bucket: BucketClient): Promise<Restore | undef
  */
 export class AwsRestoreMachines implements RestoreMachines {
   databaseBytes = 0;
+  runningMembers = 0;
   private readonly bucket: BucketClient;
   private haveResponded = false;
 
@@ -191,7 +194,8 @@ export class AwsRestoreMachines implements RestoreMachines {
 
     const { onLine } = this.io;
     onLine(`waiting for the machines, which check the bucket every ${RESTORE_POLL_SECONDS} s`);
-    const { silent } = await this.collect(await this.send("ping", restore), PING_TIMEOUT_MS);
+    const { replies, silent } = await this.collect(await this.send("ping", restore), PING_TIMEOUT_MS);
+    this.runningMembers = [...replies.values()].filter(({ isRunning }) => isRunning === true).length;
     if (silent.length > 0) {
       onLine(`no response from ${joinAnd(silent)}; checking for lost instances and volumes`);
       this.outputs = await this.options.recreateLost();
