@@ -5,6 +5,7 @@ import { initialCluster } from "../cluster/cluster";
 import { planAccess, type PresentAccess } from "./access";
 import type { Restore } from "./backup";
 import { usersThatCount } from "./late-users";
+import { overlap } from "./overlap";
 import { presentAuthRevision, requireRoute, type PresentState } from "./present-state";
 import { earlierUsersIn, hasForeignUsers, hasMixedData, lastFinished } from "./restore-record";
 import type { RestoreContext } from "./restore-context";
@@ -72,11 +73,15 @@ export async function prepare(
   if (last?.phase === "switching") {
     await machines.write({ ...last, phase: "stopping", replacesUnfinished: true, usersIn });
   }
-  await createData(record, copy, context);
-  requireRoute(shown, context);
 
   const planned = { record, inBackup, present, access, last, running: { corrupt: [] } };
-  const prepared = await withUndo(planned, shown, context);
+  const create = async (): Promise<void> => {
+    await createData(record, copy, context);
+    requireRoute(shown, context);
+  };
+  // A new snapshot must wait, because the members may not respond while their disks are busy.
+  const keptBytes = shown.download === undefined ? 0 : Math.max(copy.sizeBytes, shown.members[0]!.sizeBytes);
+  const [, prepared] = await overlap(keptBytes, context, create, (early) => withUndo(planned, shown, early));
   if (!(await haveUsersChanged(shown, context))) return prepared;
 
   // The stopped databases would show the change too, but then the outage would last as long as all of this.

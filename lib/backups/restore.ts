@@ -61,7 +61,7 @@ export async function restore(
     context.onLine(`continuing the restore of ${backupName(last.backup)}`);
     await context.users?.review(await io.readAuthentication(source.snapshot.file), last);
     io.rmSync(source.snapshot.file);
-    return finish(last, context);
+    return finish(last, source, context);
   }
 
   const reviewed = await review(source, last, context).catch(offerWithoutUndo);
@@ -88,7 +88,7 @@ export async function restore(
     () => stop(prepared, context),
   ).catch(offerWithoutUndo);
 
-  return finish(stopped, context);
+  return finish(stopped, reviewed, context);
 }
 
 /** Does a dry run of a restore: checks that the backup can be restored, and prints what would change. */
@@ -203,8 +203,9 @@ async function saveUrgentWrites(
   return requireHigherRevision(saved);
 }
 
-async function finish(record: Restore, context: Context): Promise<Restore> {
+async function finish(record: Restore, { snapshot }: Source, context: Context): Promise<Restore> {
   const { cluster, machines, io, onLine } = context;
+  const databaseBytes = Math.max(machines.databaseBytes, snapshot.sizeBytes);
   const advice = [
     `the restore is not finished; to continue it, run: ${resumeCommand(record, context.otherOptions)}`,
     "if a member has lost its new data, add --start-over",
@@ -228,7 +229,7 @@ async function finish(record: Restore, context: Context): Promise<Restore> {
   // Applications may be locked out, and must not wait for the backups.
   context.users?.advise();
 
-  const result = await saveBothStates(done, context).catch((error: unknown) => {
+  const result = await saveBothStates(done, databaseBytes, context).catch((error: unknown) => {
     if (users.status === "rejected") printWarning(users.reason as Error);
     throw error;
   });

@@ -11,6 +11,7 @@ import { alarmsIn } from "./alarms";
 import type { BackupFacts, Restore } from "./backup";
 import { drill } from "./drill";
 import { USERS_IO, usersThatCount } from "./late-users";
+import { overlap } from "./overlap";
 import { readPresentState, type PresentState } from "./present-state";
 import type { RestoreContext, Source } from "./restore-context";
 import { hasForeignUsers, isPending } from "./restore-record";
@@ -56,12 +57,19 @@ export async function review(
   io.requireTemporarySpace(withoutUndo ? 0 : context.machines.databaseBytes, original.sizeBytes);
   const snapshot = await io.fitIntoQuota(original, context);
   const { revision, sizeBytes } = snapshot;
-  const { keys } = await io.drill(snapshot, context);
-  onLine(`checked ${snapshot.label}: revision ${revision}, ${counted(keys, "key")}`);
-
-  context.onStep?.("reading the present state");
   const { kind } = facts;
-  const shown = await io.readPresentState({ kind, sizeBytes }, last, context);
+  const testBackup = async (): Promise<void> => {
+    const { keys } = await io.drill(snapshot, context);
+    onLine(`checked ${snapshot.label}: revision ${revision}, ${counted(keys, "key")}`);
+    context.onStep?.("reading the present state");
+  };
+  const [, shown] = await overlap(
+    Math.max(sizeBytes, context.machines.databaseBytes),
+    context,
+    testBackup,
+    (early) => io.readPresentState({ kind, sizeBytes }, last, early),
+  );
+
   const present = await usersThatCount(shown, last, context);
   const inBackup = { kind, revision, authentication: await io.readAuthentication(snapshot.file) };
   const access = planAccess(inBackup, present, last, context);

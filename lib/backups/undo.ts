@@ -9,6 +9,7 @@ import { addToRunContext, quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import { backupName, parseBackupName, type Backup, type OldDatabase, type Restore } from "./backup";
+import { overlap } from "./overlap";
 import type { PresentState } from "./present-state";
 import { hasMixedData, restoreCommand } from "./restore-record";
 import type { RestoreContext } from "./restore-context";
@@ -253,10 +254,39 @@ export async function saveFinalState(
  * After a restore, backs up the restored cluster, and prints how to undo the restore. If the replaced data has writes
  * that are not backed up yet, backs it up first, unless `withoutUndo` is set.
  *
+ * @param databaseBytes size of the replaced or the restored database, whichever is larger
  * @returns `done`, updated with any new backup of the replaced data
  */
-export async function saveBothStates(done: Restore, context: UndoContext): Promise<Restore> {
-  const { machines, io, signal, onLine } = context;
+export async function saveBothStates(
+  done: Restore,
+  databaseBytes: number,
+  context: UndoContext,
+): Promise<Restore> {
+  const [record, failure] = await overlap(
+    databaseBytes,
+    context,
+    () => saveReplacedState(done, context),
+    (early) => saveRestoredState(early).catch(reasonOf),
+  );
+  if (failure !== undefined) {
+    context.onLine(
+      `warning: cannot back up the restored cluster: ${failure}; run ${quotedCommand("backup take")}`,
+    );
+  }
+  return record;
+}
+
+/** Takes a regular backup. Otherwise, the latest one would have the data that was just replaced. */
+function saveRestoredState(context: UndoContext): Promise<void> {
+  const { io } = context;
+  return context.withClient(async (client) => {
+    const [member] = await io.sourceMembers(client);
+    await io.takeBackup(member, member.hasQuorum ? "regular" : "no-quorum", context);
+  });
+}
+
+async function saveReplacedState(done: Restore, context: UndoContext): Promise<Restore> {
+  const { machines, signal, onLine } = context;
   const restoredAdvice = `the data is restored, so do not restore again; run ${quotedCommand("backup take")}, then ${quotedCommand("verify")}`;
   const adviceFor = (state: Restore): string => [...undoAdvice(state, context), restoredAdvice].join("\n");
   addToRunContext({ afterInterruption: adviceFor(done) });
@@ -280,18 +310,6 @@ export async function saveBothStates(done: Restore, context: UndoContext): Promi
   }
   undoAdvice(record, context).forEach((line) => onLine(line));
   addToRunContext({ afterInterruption: restoredAdvice });
-
-  // Otherwise, the latest backup would have the data that was just replaced.
-  await context
-    .withClient(async (client) => {
-      const [member] = await io.sourceMembers(client);
-      await io.takeBackup(member, member.hasQuorum ? "regular" : "no-quorum", context);
-    })
-    .catch((error: unknown) =>
-      onLine(
-        `warning: cannot back up the restored cluster: ${reasonOf(error)}; run ${quotedCommand("backup take")}`,
-      ),
-    );
   return record;
 }
 

@@ -1,0 +1,42 @@
+/** Runs two steps of a restore at the same time, because each keeps only one core or the disk busy. */
+import type { BackupStore } from "./backup";
+import type { BackupContext } from "./take";
+import { hasTemporarySpace } from "./temporary-space";
+
+/** With a smaller database, the steps take no time, and their output keeps its order. */
+const MIN_BYTES = 10_000_000;
+/** Each step has at most two copies of a database in the temporary folder. */
+const COPIES = 4;
+
+/**
+ * Has the effect of `first` followed by `second`. If the temporary folder has room, `second` starts early, but stores no
+ * backup until `first` has succeeded, and is interrupted if that fails.
+ *
+ * @param databaseBytes size of the largest database that the steps handle
+ */
+export async function overlap<First, Second, Context extends Pick<BackupContext, "store" | "signal">>(
+  databaseBytes: number,
+  context: Context,
+  first: () => Promise<First>,
+  second: (context: Context) => Promise<Second>,
+): Promise<[First, Second]> {
+  if (databaseBytes < MIN_BYTES || !hasTemporarySpace(COPIES * databaseBytes)) {
+    return [await first(), await second(context)];
+  }
+
+  const leading = first();
+  const failure = new AbortController();
+  const signal = AbortSignal.any([context.signal, failure.signal]);
+  const following = second({ ...context, signal, store: storeAfter(leading, context.store) });
+
+  // The caller releases the lock and deletes the temporary folder, so both steps must have ended.
+  await Promise.allSettled([leading.catch(() => failure.abort()), following]);
+  return [await leading, await following];
+}
+
+const storeAfter = (step: Promise<unknown>, store: BackupStore): BackupStore => ({
+  location: store.location,
+  list: () => store.list(),
+  download: (...args) => store.download(...args),
+  add: (...args) => step.then(() => store.add(...args)),
+});
