@@ -9,8 +9,8 @@ const MIN_BYTES = 10_000_000;
 const COPIES = 4;
 
 /**
- * Has the effect of `first` followed by `second`. If the temporary folder has room, `second` starts early, but stores no
- * backup until `first` has succeeded, and is interrupted if that fails.
+ * Has the effect of `first` followed by `second`. If the temporary folder has room, `second` starts early, but stores
+ * no backup until `first` has succeeded, and is interrupted if that fails.
  *
  * @param databaseBytes size of the largest database that the steps handle
  */

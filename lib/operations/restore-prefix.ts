@@ -38,7 +38,7 @@ export interface RestorePrefixOptions extends Omit<
    * @default - the latest backup
    */
   readonly from?: string | readonly string[] | undefined;
-  /** Also replace values that differ, after a backup of the present state. @default false */
+  /** Whether to replace values that differ too, after a backup of the present state. @default false */
   readonly overwrite?: boolean | undefined;
   /** Only print the plan. @default false */
   readonly dryRun?: boolean | undefined;
