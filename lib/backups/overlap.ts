@@ -3,7 +3,7 @@ import type { BackupStore } from "./backup";
 import type { BackupContext } from "./take";
 import { hasTemporarySpace } from "./temporary-space";
 
-/** With a smaller database, the steps take no time, and their output keeps its order. */
+/** With a smaller database file, the steps take no time. */
 const MIN_BYTES = 10_000_000;
 /** Each step has at most two copies of a database in the temporary folder. */
 const COPIES = 4;
@@ -14,7 +14,11 @@ const COPIES = 4;
  *
  * @param databaseBytes size of the largest database that the steps handle
  */
-export async function overlap<First, Second, Context extends Pick<BackupContext, "store" | "signal">>(
+export async function overlap<
+  First,
+  Second,
+  Context extends Pick<BackupContext, "store" | "signal" | "onStep">,
+>(
   databaseBytes: number,
   context: Context,
   first: () => Promise<First>,
@@ -24,10 +28,21 @@ export async function overlap<First, Second, Context extends Pick<BackupContext,
     return [await first(), await second(context)];
   }
 
-  const leading = first();
+  // The progress names the first step until that has ended.
+  let isLeading = true;
+  let laterStep: string | undefined;
+  const onStep = (step?: string): void => {
+    laterStep = step;
+    if (!isLeading) context.onStep?.(step);
+  };
+  const leading = first().finally(() => {
+    isLeading = false;
+    if (laterStep !== undefined) onStep(laterStep);
+  });
+
   const failure = new AbortController();
   const signal = AbortSignal.any([context.signal, failure.signal]);
-  const following = second({ ...context, signal, store: storeAfter(leading, context.store) });
+  const following = second({ ...context, signal, onStep, store: storeAfter(leading, context.store) });
 
   // The caller releases the lock and deletes the temporary folder, so both steps must have ended.
   await Promise.allSettled([leading.catch(() => failure.abort()), following]);

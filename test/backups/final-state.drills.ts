@@ -10,14 +10,16 @@ import { HANG_MS, LONG_MS, WAIT } from "../support/timeouts";
 
 const RESTORE = `restore --yes ${LONG_TIMEOUT}`;
 
-/** Three members, a backup and a writer. `hook` runs before the first check of a database after the data has moved. */
+/** Three members, a backup and a writer. `hook` runs before the first check of a member's old database. */
 async function busyCluster(hook: string) {
   const project = await BackupProject.create({ tls: false });
   const { cli } = project;
   const hasMoved = `[ "$2" = status ] && [ -d ${cli.memberFolder("etcd-0").dataDir}.before-* ]`;
+  // The restored cluster's snapshot is checked at the same time, but it ends with a checksum.
+  const isDatabase = '[ $(($(wc -c <"$3") % 512)) = 0 ]';
   const scripts = {
     etcd: "",
-    etcdutl: `if ${hasMoved} && mkdir ${cli.folder}/once; then ${hook}; fi
+    etcdutl: `if ${hasMoved} && ${isDatabase} && mkdir ${cli.folder}/once; then ${hook}; fi
       # Lets the writer get ahead of the live snapshot.
       [ "$2" != status ] || ${cli.etcd.etcdctl} --endpoints=${cli.endpoints(1).join()} put tick 1 >&2`,
   };
