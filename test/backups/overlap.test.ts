@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { BackupFacts } from "../../lib/backups/backup";
 import { overlap } from "../../lib/backups/overlap";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
@@ -33,13 +33,14 @@ test.for([
 
 test("overlap: stores the backup of the second step after the first has succeeded", async () => {
   const context = newContext();
-  const [before] = await overlap(
+  const add = vi.spyOn(context.store, "add");
+  const [earlyCalls] = await overlap(
     LARGE_BYTES,
     context,
-    () => context.store.list(),
+    () => Promise.resolve().then(() => add.mock.calls.length),
     ({ store }) => store.add(__filename, FACTS),
   );
-  expect(before).toEqual([]);
+  expect(earlyCalls).toBe(0);
   expect(await context.store.list()).toMatchObject([FACTS]);
 });
 
