@@ -4,7 +4,7 @@ import { stat } from "node:fs/promises";
 import { pipeline } from "node:stream";
 import { constants, createGunzip, gunzipSync } from "node:zlib";
 import { readPart } from "../common/read-part";
-import { CHUNK_BYTES, readChunks } from "./chunks";
+import { CHUNK_BYTES, readChunks, scanFile } from "./chunks";
 
 /** How much of a file is read to recognize its format. */
 const FIRST_BYTES = 4096;
@@ -55,11 +55,10 @@ export async function checksumState(path: string, signal: AbortSignal): Promise<
     const rest = (await stat(path)).size % SECTOR_BYTES;
     if (!isCompressed && rest !== CHECKSUM_BYTES) return rest === 0 ? "no-checksum" : "broken";
 
-    const file = readChunks(path, signal);
     // The iteration reports errors of both streams.
     const unpacked = isCompressed
-      ? pipeline(file, createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined)
-      : file;
+      ? pipeline(readChunks(path, signal), createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined)
+      : scanFile(path, signal);
     return (await hashContent(unpacked)).state;
   } catch (error) {
     signal.throwIfAborted();
@@ -89,7 +88,8 @@ export class SnapshotHash {
     if (!isShort) this.hash.update(this.last);
     const bytes = isShort ? Buffer.concat([this.last, chunk]) : chunk;
     this.hash.update(bytes.subarray(0, -CHECKSUM_BYTES));
-    this.last = bytes.subarray(-CHECKSUM_BYTES);
+    // A copy, because the caller may reuse the chunk.
+    this.last = Buffer.from(bytes.subarray(-CHECKSUM_BYTES));
   }
 
   finish(): Checksum {

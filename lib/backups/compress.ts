@@ -1,14 +1,8 @@
 /** Compresses a snapshot file while it is still being written or checked. */
 import { createWriteStream, openSync, rmSync } from "node:fs";
-import { open } from "node:fs/promises";
-import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 import { constants, createGzip } from "node:zlib";
-import { CHUNK_BYTES, WRITE_OPTIONS } from "./chunks";
-
-/** How long the compression waits for more data when it has reached the end of an incomplete file. */
-const POLL_MS = 20;
+import { CHUNK_BYTES, scanFile, WRITE_OPTIONS } from "./chunks";
 
 export interface Compression {
   /** Aborts if the command is interrupted, or if the compression fails. */
@@ -35,9 +29,17 @@ export async function whileCompressing<T>(
 
   let isComplete = false;
   const output = createWriteStream(copy, { fd: openSync(copy, WRITE_OPTIONS.flags, WRITE_OPTIONS.mode) });
-  const input = Readable.from(followFile(file, () => isComplete));
   const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: CHUNK_BYTES });
-  const ended = pipeline(input, gzip, output, { signal }).catch((error: unknown) => stop.abort(error));
+  const fail = (error: unknown): void => stop.abort(error);
+  const written = pipeline(gzip, output, { signal }).catch(fail);
+  const feed = async (): Promise<void> => {
+    for await (const chunk of scanFile(file, signal, () => isComplete)) {
+      // The next read overwrites the chunk. A stream that has failed may never call back.
+      await Promise.race([new Promise((resolve) => gzip.write(chunk, resolve)), written]);
+    }
+    gzip.end();
+  };
+  const ended = Promise.all([feed().catch(fail), written]);
 
   const finish = async (): Promise<string> => {
     isComplete = true;
@@ -56,26 +58,5 @@ export async function whileCompressing<T>(
     stop.abort();
     await ended;
     rmSync(copy, { force: true });
-  }
-}
-
-/** Reads a growing file, like `tail -f`, until it is complete and has been read to its end. */
-async function* followFile(file: string, isComplete: () => boolean): AsyncGenerator<Buffer> {
-  const handle = await open(file);
-  try {
-    for (let position = 0; ;) {
-      // This comes before the read, because the last bytes may be appended during it.
-      const wasComplete = isComplete();
-      const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
-      const { bytesRead } = await handle.read(buffer, 0, CHUNK_BYTES, position);
-      position += bytesRead;
-      if (bytesRead === 0 && wasComplete) return;
-
-      // This includes empty chunks, because a generator can only be stopped at a `yield`.
-      yield buffer.subarray(0, bytesRead);
-      if (bytesRead < CHUNK_BYTES && !wasComplete) await sleep(POLL_MS);
-    }
-  } finally {
-    await handle.close();
   }
 }

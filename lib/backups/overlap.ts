@@ -1,4 +1,5 @@
 /** Runs two steps of a restore at the same time, because each keeps only one core or the disk busy. */
+import { sideBySide } from "../common/side-by-side";
 import type { BackupStore } from "./backup";
 import type { BackupContext } from "./take";
 import { hasTemporarySpace } from "./temporary-space";
@@ -40,13 +41,8 @@ export async function overlap<
     if (laterStep !== undefined) onStep(laterStep);
   });
 
-  const failure = new AbortController();
-  const signal = AbortSignal.any([context.signal, failure.signal]);
-  const following = second({ ...context, signal, onStep, store: storeAfter(leading, context.store) });
-
-  // The caller releases the lock and deletes the temporary folder, so both steps must have ended.
-  await Promise.allSettled([leading.catch(() => failure.abort()), following]);
-  return [await leading, await following];
+  const store = storeAfter(leading, context.store);
+  return sideBySide(leading, (signal) => second({ ...context, signal, onStep, store }), context.signal);
 }
 
 const storeAfter = (step: Promise<unknown>, store: BackupStore): BackupStore => ({

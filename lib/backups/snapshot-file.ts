@@ -15,6 +15,7 @@ import { ExternalError } from "../common/errors";
 import type { StepProgress } from "../common/heartbeat";
 import { DELETE_OLD_DATA, explainSystemError, humanizeBytes, reasonOf } from "../common/messages";
 import { runProgram, type ProgramResult } from "../common/run-program";
+import { sideBySide } from "../common/side-by-side";
 import type { Authentication } from "./auth-buckets";
 import {
   firstBytes,
@@ -25,7 +26,7 @@ import {
   SnapshotHash,
   type Checksum,
 } from "./checksum";
-import { CHUNK_BYTES, readChunks, WRITE_OPTIONS } from "./chunks";
+import { CHUNK_BYTES, readChunks, scanFile, WRITE_OPTIONS } from "./chunks";
 import { whileCompressing } from "./compress";
 import { replaceBuckets, storageVersion, usedBytes } from "./database-format";
 import { OVERHEAD_BYTES } from "./temporary-space";
@@ -172,13 +173,21 @@ export async function checkSnapshot(
     });
   }
 
-  const { state, digest } = checksum ?? (await hashContent(readChunks(file, workspace.signal)));
-  if (state === "broken") throw new DamagedSnapshotError(label, "wrong checksum");
-  if (state === "no-checksum" && (await stat(file)).size < usedBytes(start)) {
-    throw new DamagedSnapshotError(label, "unexpected end of file");
-  }
+  const requireWhole = async (): Promise<Checksum> => {
+    const result = checksum ?? (await hashContent(scanFile(file, workspace.signal)));
+    if (result.state === "broken") throw new DamagedSnapshotError(label, "wrong checksum");
+    if (result.state === "no-checksum" && (await stat(file)).size < usedBytes(start)) {
+      throw new DamagedSnapshotError(label, "unexpected end of file");
+    }
+    return result;
+  };
 
-  const snapshot = await readStatus(file, label, workspace);
+  // etcdutl loads one page at a time, which is several times slower unless the hash has just read them in sequence.
+  const [{ state, digest }, snapshot] = await sideBySide(
+    requireWhole(),
+    (signal) => readStatus(file, label, { ...workspace, signal }),
+    workspace.signal,
+  );
   if (state === "no-checksum") await appendFile(file, digest);
   return { ...snapshot, version: snapshot.version ?? (await storageVersion(file)) };
 }

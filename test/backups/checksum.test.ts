@@ -1,10 +1,10 @@
 import * as fs from "node:fs/promises";
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { dirname, join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { checksumState, SnapshotHash } from "../../lib/backups/checksum";
-import { DamagedSnapshotError, temporaryFile } from "../../lib/backups/snapshot-file";
+import { checkSnapshot, DamagedSnapshotError, temporaryFile } from "../../lib/backups/snapshot-file";
 import { checkAndStore } from "../../lib/backups/take";
 import { LocalBackupStore } from "../../lib/targets/local/backups";
 import { defaultEtcd } from "../support/etcd";
@@ -52,6 +52,13 @@ test.each<[string, string, () => Buffer]>([
   expect(await checksumState(path, new AbortController().signal)).toBe(state);
 });
 
+test("checksumState: reads a snapshot of many chunks", async () => {
+  const path = join(folder, "long.db");
+  const database = Buffer.concat([snapshot.subarray(0, -32), randomBytes(5 * 2 ** 20)]);
+  await fs.writeFile(path, [database, createHash("sha256").update(database).digest()]);
+  expect(await checksumState(path, new AbortController().signal)).toBe("whole");
+});
+
 test("checksumState: stops reading a large snapshot when it is interrupted", async () => {
   const path = join(folder, "huge.db");
   await fs.writeFile(path, snapshot);
@@ -79,6 +86,19 @@ test.each([[1], [31], [32], [33], [4096], [5, 100, 0, 31, 32, 7, 1000]])(
     expect(hashInChunks(withChangedBit()).state).toBe("broken");
   },
 );
+
+test.each([
+  ["fails", "exit 1"],
+  ["never ends", "exec tail -f /dev/null"],
+])("checkSnapshot: names a wrong checksum, even if etcdutl %s", async (_, script) => {
+  const [file, etcdutl] = [temporaryFile({ folder }), temporaryFile({ folder })];
+  await fs.writeFile(file, withChangedBit());
+  await fs.writeFile(etcdutl, `#!/bin/sh\n${script}\n`, { mode: 0o700 });
+  const tools = { ...(await defaultEtcd()), etcdutl };
+  const workspace = { folder, tools, signal: new AbortController().signal, onLine: () => undefined };
+
+  await expect(checkSnapshot(file, "it", workspace)).rejects.toThrow("wrong checksum");
+});
 
 const FACTS = { kind: "regular", time: "2026-12-25T14:05:00Z", member: "etcd-0", release: "3.7.3" } as const;
 

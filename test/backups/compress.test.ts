@@ -51,6 +51,16 @@ test("whileCompressing: compresses a growing file into one private gzip member, 
   expect(readdirSync(folder)).toEqual(["db"]);
 });
 
+test("whileCompressing: keeps every byte of a file that is read faster than it is compressed", async () => {
+  const content = randomBytes(8_000_000);
+  writeFileSync(file, content);
+
+  const compressed = await whileCompressing(file, NO_INTERRUPT, async ({ finish }) =>
+    readFileSync(await finish()),
+  );
+  expect(gunzipSync(compressed).equals(content)).toBe(true);
+});
+
 test("whileCompressing: stops if the work fails, or does not need the copy", async () => {
   truncateSync(file, ENDLESS_BYTES);
   const error = new Error("damaged");
