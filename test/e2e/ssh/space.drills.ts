@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { labProblem } from "../../support/lab/image/requirements";
 import { mountSmallDisk } from "../../support/lab/ssh/data-disk";
-import { expectSetting, refuses, RESTORE, unitProperty, UP } from "../../support/lab/ssh/expectations";
+import { etcdctl, expectSetting, refuses, RESTORE, unitProperty, UP } from "../../support/lab/ssh/expectations";
 import { SshLab } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS, WAIT } from "../../support/timeouts";
@@ -40,7 +40,7 @@ describe("one machine", { timeout: 2 * STEP_MS, skip: labProblem() !== undefined
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
-  test("small disk: up warns once for each quota, and only a restore may use the reserve", async () => {
+  test("small disk: up warns once for each quota, and only a whole restore may use the reserve", async () => {
     // ext4 keeps 16 MiB for itself.
     await mountSmallDisk(lab, "etcd01", "/mnt/small", 916);
     await on("mkdir /mnt/small/etcd /var/lib/etcd; mount --bind /mnt/small/etcd /var/lib/etcd");
@@ -55,10 +55,15 @@ describe("one machine", { timeout: 2 * STEP_MS, skip: labProblem() !== undefined
     const folder = "/mnt/small/backups/prod";
     const old = `${folder}/before-upgrade_20250101T000000Z_r1_k1_v3.6.17_etcd01.db.gz`;
     await on(`mkdir -p ${folder}; fallocate --length 20M ${old}`);
+    await etcdctl(lab, "put", "/shop/colour", "green");
     await lab.succeeds("backup", "take");
+    await etcdctl(lab, "put", "/shop/colour", "red");
 
     await on(`fallocate --length 300M ${old}`);
     expect(await refuses(lab, ["backup", "take"], ["etcd01"])).toMatch(/old-data-\*[^]*before-\*/);
+    const overwrite = ["restore", "--prefix", "/shop/", "--overwrite", "--yes"];
+    expect(await refuses(lab, overwrite, ["etcd01"])).toMatch(/old-data-\*[^]*before-\*/);
+    expect(await etcdctl(lab, "get", "/shop/colour")).toContain("red");
     expect(await lab.succeeds(...RESTORE)).not.toContain("cannot back up");
 
     await on(`rm -r /var/lib/etcd/old-data-* ${folder}/before-*`);
