@@ -2,7 +2,14 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { labProblem } from "../../support/lab/image/requirements";
 import { mountSmallDisk } from "../../support/lab/ssh/data-disk";
-import { etcdctl, expectSetting, refuses, RESTORE, unitProperty, UP } from "../../support/lab/ssh/expectations";
+import {
+  etcdctl,
+  expectSetting,
+  refuses,
+  RESTORE,
+  unitProperty,
+  UP,
+} from "../../support/lab/ssh/expectations";
 import { SshLab } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS, WAIT } from "../../support/timeouts";
