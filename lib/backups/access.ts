@@ -24,6 +24,8 @@ export interface PresentAccess {
   readonly isCurrent: boolean;
   /** Whether a member whose users were not read has shown that authentication is on. @default false */
   readonly isProtected?: boolean | undefined;
+  /** Name of the undo from which the users were read. @default - they are from a member */
+  readonly savedIn?: string | undefined;
 }
 
 export interface BackupAccess extends Pick<BackupFacts, "kind" | "revision"> {

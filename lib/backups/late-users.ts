@@ -1,4 +1,5 @@
 /** Finds the present users where no running member shows them: in stopped databases, and in an earlier undo. */
+import { isDeepStrictEqual } from "node:util";
 import { quorum } from "../cluster/cluster";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { reasonOf } from "../common/messages";
@@ -10,7 +11,7 @@ import { earlierUsersIn, hasForeignUsers, hasMixedData } from "./restore-record"
 import { selectBackup } from "./select";
 import { DamagedSnapshotError, explainFileError } from "./snapshot-file";
 import { fetchSnapshot } from "./take";
-import { copyDatabase, labelOf, type DatabaseCopy, type UndoContext } from "./undo";
+import { copyDatabase, labelOf, revisionOf, type DatabaseCopy, type UndoContext } from "./undo";
 
 /** The file operations of this module, grouped so that simulation tests can replace them. */
 export const USERS_IO = { readAuthentication, fetchSnapshot };
@@ -44,11 +45,29 @@ export async function usersThatCount(
   try {
     const { file, revision } = await io.fetchSnapshot(await selectBackup(store, { name }), context);
     const authentication = await io.readAuthentication(file).finally(() => io.rmSync(file));
-    return { authentication, revision, isCurrent: hadUsers, isProtected };
+    return { authentication, revision, isCurrent: hadUsers, isProtected, savedIn: name };
   } catch (error) {
     throw error instanceof ExternalError ? unsavedUsersError(error.message) : error;
   }
 }
+
+/**
+ * Returns the name of the backup with the present users, for a later restore that replaces this one; undefined if none
+ * is known to have them. An outdated one could bring back a deleted user.
+ *
+ * @param record in the phase `stopping`, with its final undo
+ */
+export function backupWithUsers(record: Restore, present: PresentAccess): string | undefined {
+  const { undo, usersIn } = record;
+  if (hasForeignUsers(record)) return usersIn;
+  if (record.withoutUndo === true) return present.savedIn;
+
+  // Since an unfinished restore saved the users, all but an outdated database may have been lost.
+  return isFromQuorum(present) || revisionOf(undo) > revisionOf(usersIn) ? undo : usersIn;
+}
+
+/** The users may have changed since an undo was saved, even if a quorum had them at that time. */
+const isFromQuorum = ({ isCurrent, savedIn }: PresentAccess): boolean => isCurrent && savedIn === undefined;
 
 const unsavedUsersError = (reason: string): ExternalError =>
   new ExternalError(`cannot read the users from before the unfinished restore: ${reason}`, {
@@ -95,10 +114,9 @@ export async function usersOfStopped(
     return { present: { ...known, isCurrent: planned.isCurrent && !isAhead }, isAhead };
   }
 
-  const candidates = members.filter(
-    (member) => !planned.isCurrent || hasLaterUsers(member, planned.authentication),
-  );
-  const found = planned.isCurrent && !isAhead ? undefined : await readNewest(candidates, record, context);
+  const hasSeenQuorum = isFromQuorum(planned);
+  const candidates = members.filter((one) => !hasSeenQuorum || hasLaterUsers(one, planned.authentication));
+  const found = hasSeenQuorum && !isAhead ? undefined : await readNewest(candidates, record, context);
   if (found === undefined) {
     const areLost =
       planned.authentication === undefined && hasMixedData(record) && record.keepsUsers === true;
@@ -110,11 +128,19 @@ export async function usersOfStopped(
   const left = members.slice(members.indexOf(member)).filter(isReadable);
   const size = context.savedMembers?.length || context.cluster.members.length;
   const isCurrent = planned.isCurrent || left.length >= quorum(size);
-  return {
-    present: { authentication, revision: member.database.revision ?? 0, isCurrent, isProtected },
-    isAhead,
-    copy,
-  };
+  const revision = member.database.revision ?? 0;
+  const newer = isKnown(authentication, revision, planned)
+    ? { ...planned, revision: Math.max(revision, planned.revision) }
+    : { authentication, revision };
+  return { present: { ...newer, isCurrent, isProtected }, isAhead, copy };
+}
+
+/** Whether a database has the users of the plan, or older ones. A member may have lost its data since the plan. */
+function isKnown(found: Authentication, revision: number, planned: PresentAccess): boolean {
+  const { authentication: seen } = planned;
+  if (seen === undefined || (found.isEnabled && !seen.isEnabled)) return false;
+  // The counter of the users says nothing across a restore, which raises the revision.
+  return isDeepStrictEqual(found, seen) || (revision <= planned.revision && found.revision <= seen.revision);
 }
 
 /** Enabling authentication does not raise the revision of the users. */

@@ -24,6 +24,7 @@ export const hasForeignUsers = (record: Restore | undefined): boolean =>
 /** Returns the name of the backup with the users from before an unfinished restore; undefined if none has them. */
 export function earlierUsersIn(record: Restore | undefined): string | undefined {
   if (record === undefined || !hasMixedData(record)) return undefined;
+  if (record.withoutUndo === true) return record.usersIn;
   // If the restore replaces an unfinished one, its own undo has the data of that restore.
   return record.usersIn ?? (record.replacesUnfinished === true ? record.firstUndo : record.undo);
 }

@@ -22,9 +22,9 @@ import { quoteForShell } from "../common/messages";
 import { printWarning } from "../common/print";
 import { formatTime } from "../common/time";
 import { backupName, type Restore, type StoppedMember } from "./backup";
-import { newestFirst, usersOfStopped, type StoppedState } from "./late-users";
+import { backupWithUsers, newestFirst, usersOfStopped, type StoppedState } from "./late-users";
 import { membersHash, prepare, prepareAgain, PREPARE_IO, type Prepared } from "./prepare";
-import { hasForeignUsers, hasMixedData, restoreCommand, resumeCommand, resumes } from "./restore-record";
+import { hasMixedData, restoreCommand, resumeCommand, resumes } from "./restore-record";
 import { openSource, SOURCE_IO, type RestoreRequest } from "./restore-source";
 import type { RestoreContext, Source } from "./restore-context";
 import { review, type Review } from "./review";
@@ -153,12 +153,10 @@ async function stop(prepared: Prepared, context: Context): Promise<Restore> {
   const found = await usersOfStopped(prepared.present, sound, prepared.record, context);
   const saved = await saveUrgentWrites(prepared, members, found, context);
   if (found.copy !== undefined) context.io.rmSync(found.copy.file, { force: true });
-  const { record, access, last } = await prepareAgain({ ...prepared, record: saved }, found.present, context);
+  const { record, access } = await prepareAgain({ ...prepared, record: saved }, found.present, context);
 
   const { keepsUsers, replacesUsers, keepsAuth } = access;
-  // Since an unfinished restore saved the users, all but an outdated database may have been lost.
-  const hasLatestUsers = !hasForeignUsers(last) && revisionOf(record.undo) > revisionOf(record.usersIn);
-  const usersIn = hasLatestUsers ? record.undo : record.usersIn;
+  const usersIn = backupWithUsers(record, found.present);
   const switching: Restore = { ...record, keepsUsers, replacesUsers, keepsAuth, usersIn, phase: "switching" };
   signal.throwIfAborted();
   await machines.write(switching);

@@ -62,7 +62,7 @@ export class Operator {
     const isUndo = line.startsWith("to undo");
     // A restore prints its command before it is recorded, and that command must not repeat a finished restore.
     const isNeedless = isUndo
-      ? line.includes("the previous restore") && name === this.lastFinished
+      ? this.advice.indexOf(line) < this.ownAdviceFrom && name === this.lastFinished
       : line.includes("continue") && (pending && backupName(pending.backup)) !== name;
     const error = await this.restore(request, interruption);
 
@@ -140,6 +140,11 @@ export class Operator {
     this.advice = [`to continue, run: ${resumeCommand(project.restore)}`];
   }
 
+  /** The advice before this index is about the previous restore; -1 if the last run has not prepared its own. */
+  private get ownAdviceFrom(): number {
+    return this.advice.findIndex((line) => line.startsWith("if this is interrupted"));
+  }
+
   private isUndisturbed(interruption: Interruption | undefined): boolean {
     if (this.restores.brokenWrite !== undefined) return false;
     return interruption === undefined || HARMLESS.includes(interruption.fault?.fault ?? "kill");
@@ -147,7 +152,7 @@ export class Operator {
 
   /** Checks that the printed commands have `--with-users` if they need it, and only then. */
   private checkAdvice(request: ModelRequest, last: Restore | undefined, record: Restore): void {
-    const ownAdviceFrom = this.advice.findIndex((line) => line.startsWith("if this is interrupted"));
+    const { ownAdviceFrom } = this;
     for (const [index, line] of this.advice.entries()) {
       if (line.startsWith("to undo")) {
         const { token } = index > ownAdviceFrom && ownAdviceFrom >= 0 ? record : last!;

@@ -29,7 +29,7 @@ const USERS = {
 
 const faultNamed = (fault: FaultKind, machine = 0): Fault => ({ fault, machine });
 const DOWN = [faultNamed("down")];
-/** Of three members, only the last one keeps its data. */
+/** Two of three members lose their data. */
 const MINORITY = [faultNamed("lose the data"), faultNamed("lose the data")];
 const DAMAGED = [faultNamed("damage the data"), faultNamed("damage the data", 1)];
 const ALL_LOST = [...MINORITY, faultNamed("lose the data")];
@@ -339,6 +339,45 @@ test("restore: prefers the users that an unfinished restore has saved to those o
   return playRounds([killed, { ...killed, ...WITH_USERS, faults: MINORITY }, { choice: 1 }], {
     missedFrom: 2,
   });
+});
+
+// Found with the seed 250087.
+test.for<[string, Partial<Round>, Partial<Round>]>([
+  ["all data is lost", WITHOUT_UNDO, { faults: ALL_LOST }],
+  ["it has replaced them", { flags: { ...NO_FLAGS, withUsers: true, withoutUndo: true } }, {}],
+])(
+  "restore: needs --with-users if a restore without an undo has followed a change of the users, and %s",
+  async ([, second, third]) => {
+    const change = faultNamed("change a user");
+    for (const faults of [[change], [change, ...DOWN]]) {
+      const rounds = [KILLED, { ...KILLED, ...second, faults, choice: 2 }, third];
+      expect(await playRounds(rounds)).toContain("users in no backup");
+    }
+  },
+);
+
+test.for(["changed", "created"] as const)(
+  "restore: keeps the saved %s users if a restore without an undo has found no newer ones",
+  async (present) => {
+    const second = { ...KILLED, ...WITHOUT_UNDO, faults: DOWN, choice: 1 };
+    const rounds = [{ ...KILLED, choice: 2 }, second, { faults: ALL_LOST }];
+    const covered = await playRounds(rounds, { users: ["changed", "changed", present] });
+    expect(covered).not.toContain("users in no backup");
+  },
+);
+
+test("restore: keeps a user deleted if a stopped, open cluster lost it during an unfinished restore", async () => {
+  const faults = [faultNamed("change a user"), ...DOWN];
+  const users: Sequence["users"] = ["changed", "none", "open"];
+  const afterwards = (_: Operator, { network }: Simulation): void =>
+    expect(network.current!.users.users.has("app")).toBe(false);
+  await playRounds([KILLED, { faults, choice: 1, afterwards }], { users });
+});
+
+test("restore: prefers the users of the plan to those of an outdated database", async () => {
+  const faults = [faultNamed("lose the data")];
+  const interruption = { at: "prepare a", fault: faultNamed("lose the data") };
+  expect(await playRounds([{ faults, interruption }], { missedFrom: 1 })).toContain("kept: minority");
 });
 
 test("restore: prints the undo of the first unfinished restore, even if the second one has restored that undo", () =>

@@ -119,14 +119,19 @@ export class UsersRule implements RestoreObserver {
       request.withUsers === true &&
       !this.shown.some(({ newest, hasQuorum }) => hasQuorum && newest!.users === this.latestUsers);
     const hasUndo = request.withoutUndo !== true && earlier.every(({ newest }) => newest !== undefined);
+    // Without a new undo, the last one only counts if this restore has found no members with their own users.
+    const isStillSaved =
+      unfinished?.isSaved === true &&
+      request.withUsers !== true &&
+      !this.shown.some(({ hasQuorum }) => hasQuorum) &&
+      earlier.every(({ newest }) => isSame(unfinished.users, newest?.users));
     this.unfinished = {
       users,
       earlier,
       first: unfinished?.first ?? (hasUndo ? possible : []),
       hasReplaced: earlier.every(differs) || unfinished?.hasReplaced === true,
       mayHaveReplaced: earlier.some(differs) || isBlind || unfinished?.mayHaveReplaced === true,
-      isSaved:
-        unfinished?.mayHaveReplaced === true ? unfinished.isSaved : hasUndo || unfinished?.isSaved === true,
+      isSaved: unfinished?.mayHaveReplaced === true ? unfinished.isSaved : hasUndo || isStillSaved,
       followsUnfinished: unfinished !== undefined,
     };
     this.switches.set(cluster.token, this.unfinished);
