@@ -121,8 +121,9 @@ export class VpcNetwork {
   }
 
   async plugCable(machine: string): Promise<void> {
+    // After a power cut, the kernel removes the port in the background, so it must not be touched without need.
+    if (!this.unplugged.delete(machine)) return;
     const networkInterface = this.interfaceOf(machine);
-    this.unplugged.delete(machine);
     if ((await existingPorts(this.namespace)).includes(portOf(networkInterface)))
       await connect(this.namespace, networkInterface, this.plan.operatorAddress);
   }
