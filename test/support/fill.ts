@@ -11,6 +11,12 @@ export const FILL_ABOVE_LIMIT = `for key in $(seq ${Math.ceil(MAX_HASHED_BYTES /
   put || put || put
 done`;
 
+/** Shell commands for a member's machine that undo {@link FILL_ABOVE_LIMIT}, and shrink the database files. */
+export const REMOVE_FILLER = `export ETCDCTL_COMMAND_TIMEOUT=60s
+revision=$(etcdctl del /filler/ --prefix --write-out=fields | sed -n 's/^"Revision" : //p')
+etcdctl compact "$revision" --physical
+etcdctl defrag --cluster`;
+
 /** Below etcd's limit of 128 operations in a transaction. */
 const BATCH = 100;
 const WRITERS = 10;

@@ -12,7 +12,7 @@ import { SHORT_CHECK } from "../../support/aws/aws-project";
 import { DEPLOY, printed } from "../../support/aws/shared-steps";
 import { awsDriver } from "../../support/drivers/aws";
 import { printedRestore, restoreLatest } from "../../support/drivers/restore-advice";
-import { FILL_ABOVE_LIMIT } from "../../support/fill";
+import { FILL_ABOVE_LIMIT, REMOVE_FILLER } from "../../support/fill";
 import { expectRestored, hourlyBackup } from "../../support/lab/backups";
 import { deleteObject, overwriteObjects } from "../../support/lab/bucket-objects";
 import { Lab } from "../../support/lab/lab";
@@ -201,6 +201,9 @@ describe("scenarios on AWS", IN_LAB, () => {
     await succeeds(lab.change(...printedRestore(output, "to undo this")));
     const replaced = load.acknowledged.filter(({ revision }) => revision < Number(restoredRevision));
     expect((await load.check(replaced)).problems, "lost write").toEqual([]);
+
+    // moto copies all objects to temporary files for each listing, so more large backups would fill the disk.
+    await shell(lab, "etcd-0", REMOVE_FILLER);
   });
 
   test("up: refuses a quota below the size of the database", async () => {
