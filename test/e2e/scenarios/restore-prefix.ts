@@ -31,6 +31,8 @@ async function countValues(bed: Testbed): Promise<Record<string, number>> {
 
 /** Backs up keys with the value `green`, then sets half of them to `red`, and deletes the others. */
 async function haveAccident(bed: Testbed, hundreds: number): Promise<string> {
+  // An earlier row may have used the same cluster.
+  await bed.etcdctl("del /shop/ --prefix");
   await putHundreds(bed, "/shop/changed/", hundreds, "green");
   await putHundreds(bed, "/shop/deleted/", hundreds, "green");
   const { output } = await bed.succeeds(["backup", "take", ...PATIENT]);
