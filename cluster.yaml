@@ -11,7 +11,7 @@ members: 3
 auth: true
 
 etcd:
-  release: 3.7.3 # updates of cdktf-etcd keep this release; edit it to upgrade etcd
+  release: 3.7.5 # updates of cdktf-etcd keep this release; edit it to upgrade etcd
   metricsPort: 2381 # serves /metrics and /health over plain HTTP, without authentication
   settings:
     quotaBackendBytes: 2GiB

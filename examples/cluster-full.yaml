@@ -52,20 +52,20 @@ etcd:
   # Default: bucket
   source: bucket
 
-  # Exact etcd release, e.g. `3.7.3`.
+  # Exact etcd release, e.g. `3.7.5`.
   # Default: the newest 3.7 release with a pinned sha256; local: any supported etcd that is installed
-  release: 3.7.3
+  release: 3.7.5
 
   # sha256 of the release tarballs, only needed for releases whose checksums are not included in this package.
   # Default: the pinned checksums
   sha256:
     # sha256 of `etcd-v<release>-linux-amd64.tar.gz`.
     # Default: the pinned checksum
-    amd64: 5dfa9cc3b3ce3b4b491fbcc2057d3daa166bcc6676f743fcd20f8e5760cb9775
+    amd64: c94423a71b2fd7ce4f291968ae7d7bc76194ee16b99d2d8a83001f25f64712b4
 
     # sha256 of `etcd-v<release>-linux-arm64.tar.gz`.
     # Default: the pinned checksum
-    arm64: ce4c08f5f43d99f0d1993552ce2906829c0366077a97e5e52529337f151a29fb
+    arm64: f213bf7cad661ff125d07dae8f9453425861a214e27946eab7d71babba20b9db
 
   # Base URL for release tarballs, without user name, password or query:
   # `<downloadBaseUrl>/v<release>/etcd-v<release>-linux-<architecture>.tar.gz`. To find newer patches, `maintain`

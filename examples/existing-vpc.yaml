@@ -14,7 +14,7 @@ members:
     address: 10.10.3.21
 
 etcd:
-  release: 3.7.3
+  release: 3.7.5
 
 aws:
   region: eu-central-1

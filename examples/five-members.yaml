@@ -7,7 +7,7 @@ target: aws
 members: 5
 
 etcd:
-  release: 3.7.3
+  release: 3.7.5
   settings:
     # A compressed backup must fit in 5 GiB, the limit of one upload to S3.
     quotaBackendBytes: 8GiB

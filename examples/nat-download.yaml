@@ -7,7 +7,7 @@ name: nat-download
 target: aws
 
 etcd:
-  release: 3.7.3
+  release: 3.7.5
   source: download
 
 aws:

@@ -10,6 +10,6 @@ members:
   - { name: etcd02, address: 192.168.186.142 }
   - { name: etcd03, address: 192.168.186.143 }
 etcd:
-  release: 3.7.3
+  release: 3.7.5
   metricsPort: 2381 # serves /metrics and /health over plain HTTP, without authentication
 ssh: { user: admin }

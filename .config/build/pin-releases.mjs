@@ -1,9 +1,11 @@
 /**
  * Pins new etcd releases: npm run pin-releases [-- BASE_URL [CHECKOUT]]
  *
- * Looks for missing releases of each minor version under `lines` in lib/cluster/etcd-releases.json, and adds the
- * checksums from their SHA256SUMS. Then raises `etcd.release` in our definitions, within its minor version. Review the
- * difference before you commit it: members on AWS install what these checksums allow.
+ * First compares each checksum in lib/cluster/etcd-releases.json with the release's SHA256SUMS, and fails if one
+ * differs. That also confirms the checksums from a different source, so it deletes `unconfirmed`, which names them.
+ *
+ * Then adds the missing releases of each minor version under `lines`, and raises `etcd.release` in our definitions,
+ * within its minor version. Review the difference before you commit it: members install what these checksums allow.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,6 +21,17 @@ const MISSING_IN_A_ROW = 3;
 
 const file = join(root, "lib/cluster/etcd-releases.json");
 const table = JSON.parse(readFileSync(file, "utf8"));
+
+const differences = [];
+for (const [release, pinned] of Object.entries(table.releases)) {
+  differences.push(...differencesOf(release, pinned, await publishedChecksums(release)));
+}
+if (differences.length > 0) {
+  for (const difference of differences) console.error(`error: ${difference}`);
+  process.exit(1);
+}
+delete table.unconfirmed;
+
 const known = Object.keys(table.releases).map((release) => release.split(".").map(Number));
 const added = {};
 for (const line of Object.keys(table.lines)) {
@@ -53,6 +66,17 @@ const examples = readdirSync(join(root, "examples"), { recursive: true })
   .filter((name) => name.endsWith(".yaml"))
   .map((name) => join("examples", name));
 for (const definition of ["cluster.yaml", ...examples]) raiseRelease(definition);
+
+/** Describes each pinned checksum of a release that the published ones do not confirm. */
+function differencesOf(release, pinned, published) {
+  if (published === undefined) return [`etcd ${release} is pinned, but was not found at ${baseUrl}`];
+  return Object.keys(published)
+    .filter((architecture) => pinned[architecture] !== published[architecture])
+    .map(
+      (architecture) =>
+        `etcd ${release} for ${architecture} is pinned as ${pinned[architecture]}, but published as ${published[architecture]}`,
+    );
+}
 
 /** Sets `etcd.release` and `etcd.sha256`, if the definition has them, to the newest pinned patch of its minor version. */
 function raiseRelease(definition) {

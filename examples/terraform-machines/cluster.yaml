@@ -2,7 +2,7 @@
 name: prod
 target: ssh
 etcd:
-  release: 3.7.3
+  release: 3.7.5
 ssh:
   user: admin
   # Create this file with: terraform output -json > outputs.json

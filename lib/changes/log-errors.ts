@@ -50,7 +50,7 @@ export const exitCauseIn = (errors: readonly string[]): ExitCause | undefined =>
 export function adviceForOldEntries(errors: readonly string[], release: string): string | undefined {
   const hasPanicked = errors.some((line) => line.includes("unmarshal should never fail"));
   if (!hasPanicked || !panicsOnOldEntries(release)) return undefined;
-  return `to use etcd 3.7 in a cluster that ever ran 3.5, set etcd.release to ${FIX_FOR_OLD_ENTRIES}: see docs/changes.md#upgrade-etcd of cdktf-etcd`;
+  return `to use etcd 3.7 in a cluster that ever ran 3.5, set etcd.release to ${FIX_FOR_OLD_ENTRIES}`;
 }
 
 /**

@@ -148,7 +148,7 @@ const etcdKeys = keys({
    */
   source: oneOf(ETCD_SOURCES).default("bucket"),
   /**
-   * Exact etcd release, e.g. `3.7.3`.
+   * Exact etcd release, e.g. `3.7.5`.
    * @default - the newest 3.7 release with a pinned sha256; local: any supported etcd that is installed
    */
   release: release.optional(),

@@ -152,8 +152,8 @@ export function panicsOnOldEntries(release: string): boolean {
   return minorVersion(release) === "3.7" && compareReleases(release, "3.7.4") < 0;
 }
 
-/** What to use in place of a release that {@link panicsOnOldEntries}. */
-export const FIX_FOR_OLD_ENTRIES = "3.7.4 or later, with its checksums";
+/** The release to use in place of a release that {@link panicsOnOldEntries}. */
+export const FIX_FOR_OLD_ENTRIES: string = newestPinned("3.7")!;
 
 /** First release from which a running cluster can be downgraded: https://etcd.io/docs/v3.7/downgrades/ */
 const OLDEST_WITH_DOWNGRADE = "3.6.0";

@@ -35,7 +35,7 @@ describe("releaseChangeProblem", () => {
     ["3.7.4", "3.6.17", /^set etcd\.release to 3\.7\.4$/],
     ["3.10.0", "3.9.1", /^set etcd\.release to 3\.10\.0$/],
     ["3.5.36", "3.7.4", /set etcd\.release to 3\.6\.\d+ and deploy, then to 3\.7\.4$/],
-    ["3.5.36", "3.7.3", /to 3\.6\.\d+ and deploy, then to 3\.7\.4 or later, with its checksums$/],
+    ["3.5.36", "3.7.3", /to 3\.6\.\d+ and deploy, then to 3\.7\.5$/],
     ["3.5.19", "3.6.17", /set etcd\.release to 3\.5\.\d+ and deploy, then to 3\.6\.17$/],
     ["3.5.31", "3.7.4", /to 3\.5\.\d+ and deploy, then to 3\.6\.\d+ and deploy, then to 3\.7\.4$/],
     ["3.6.10", "3.7.0", /set etcd\.release to 3\.6\.\d+ and deploy, then to 3\.7\.0$/],

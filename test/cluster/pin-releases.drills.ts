@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { dirname, join } from "node:path";
+import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { DEFAULT_RELEASE } from "../../lib/cluster/etcd-release";
@@ -28,18 +29,24 @@ const CHECKOUT = {
   "examples/local.yaml": "name: a\n",
 };
 
-/** Runs the script against a mirror with these releases, each with the HTTP status of its SHA256SUMS file. */
+/**
+ * Runs the script against a mirror that confirms the table. `published` overrides the HTTP status of a release's
+ * SHA256SUMS file, and with 200, that file has the checksums `sums("a")`.
+ */
 async function pinReleases(published: Readonly<Record<string, number>>, files: Record<string, string> = {}) {
   const folder = temporaryFolder("pin");
-  for (const [file, text] of Object.entries({ ...CHECKOUT, ...files })) {
+  for (const [file, content] of Object.entries({ ...CHECKOUT, ...files })) {
     mkdirSync(dirname(join(folder, file)), { recursive: true });
-    writeFileSync(join(folder, file), text);
+    writeFileSync(join(folder, file), content);
   }
+  const read = (file: string): string => readFileSync(join(folder, file), "utf8");
+  const pinned = JSON.parse(read(TABLE_FILE)) as { releases: Record<string, ReturnType<typeof sums>> };
   const server = createServer(({ url = "" }, response) => {
     const release = /^\/v(.*)\/SHA256SUMS$/.exec(url)?.[1] ?? "";
-    const { amd64, arm64 } = sums("a");
+    const confirmed = release in published ? undefined : pinned.releases[release];
+    const { amd64, arm64 } = confirmed ?? sums("a");
     response
-      .writeHead(published[release] ?? 404)
+      .writeHead(published[release] ?? (confirmed === undefined ? 404 : 200))
       .end(
         `${"b".repeat(64)}  etcd-v${release}-darwin-arm64.zip\n` +
           `${amd64}  etcd-v${release}-linux-amd64.tar.gz\n${arm64}  etcd-v${release}-linux-arm64.tar.gz\n`,
@@ -53,11 +60,13 @@ async function pinReleases(published: Readonly<Record<string, number>>, files: R
   });
   const baseUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const script = spawn(process.execPath, [".config/build/pin-releases.mjs", baseUrl, folder], {
-    stdio: ["ignore", "ignore", "ignore"],
+    stdio: ["ignore", "ignore", "pipe"],
   });
-  const [code] = (await once(script, "exit")) as [number];
-  const read = (file: string): string => readFileSync(join(folder, file), "utf8");
-  return { code, read, table: JSON.parse(read(TABLE_FILE)) as typeof TABLE };
+  const [stderr, [code]] = await Promise.all([
+    text(script.stderr),
+    once(script, "exit") as Promise<[number]>,
+  ]);
+  return { code, stderr, read, table: JSON.parse(read(TABLE_FILE)) as typeof TABLE };
 }
 
 test("pin-releases: adds new and skipped releases, newest first", async () => {
@@ -74,12 +83,27 @@ test("pin-releases: adds new and skipped releases, newest first", async () => {
   expect(table.source).toBe(TABLE.source);
 });
 
-test("pin-releases: leaves our table as it is without a new release, as the weekly workflow expects", async () => {
+test("pin-releases: only deletes `unconfirmed` from our table without a new release", async () => {
   const ours = readFileSync(TABLE_FILE, "utf8");
   const { code, read } = await pinReleases({}, { [TABLE_FILE]: ours });
   expect(code).toBe(0);
-  expect(read(TABLE_FILE)).toBe(ours);
+  expect(read(TABLE_FILE)).toBe(ours.replace(/^ {2}"unconfirmed": \{[^}]*\},\n/m, ""));
 });
+
+test.for([
+  [200, `etcd 3.6.0 for arm64 is pinned as ${sums("3").arm64}, but published as ${sums("a").arm64}`],
+  [404, "etcd 3.6.0 is pinned, but was not found"],
+] as const)(
+  "pin-releases: fails if a pinned checksum is not the published one (%d)",
+  async ([status, error]) => {
+    const files = { [TABLE_FILE]: JSON.stringify({ ...TABLE, unconfirmed: { releases: ["3.6.0"] } }) };
+    const { code, stderr, read } = await pinReleases({ "3.6.0": status, "3.6.3": 200 }, files);
+    expect(code).toBe(1);
+    expect(stderr).toContain(error);
+    expect(read(TABLE_FILE)).toBe(files[TABLE_FILE]);
+    expect(read("cluster.yaml")).toBe(CHECKOUT["cluster.yaml"]);
+  },
+);
 
 test("pin-releases: changes nothing when a checksum file cannot be downloaded", async () => {
   const { code, table } = await pinReleases({ "3.6.1": 200, "3.7.10": 503 });

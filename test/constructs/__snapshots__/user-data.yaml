@@ -43,7 +43,7 @@ write_files:
    ETCD_PEER_KEY_FILE=/etc/etcd/tls/peer.key
    ETCD_PEER_CLIENT_CERT_AUTH=true
 
-   # Settings for etcd 3.7.3
+   # Settings for etcd 3.7.5
    ETCD_HEARTBEAT_INTERVAL=100
    ETCD_ELECTION_TIMEOUT=1000
    ETCD_QUOTA_BACKEND_BYTES=2147483648
@@ -200,7 +200,7 @@ write_files:
    step 0 sync -f /etc /usr/local/sbin
    step 600 fetch_programs
    step 600 /usr/local/sbin/etcd-sync keys
-   step 600 /usr/local/sbin/etcd-install etcd/ce4c08f5f43d/etcd-v3.7.3-linux-arm64.tar.gz ce4c08f5f43d99f0d1993552ce2906829c0366077a97e5e52529337f151a29fb
+   step 600 /usr/local/sbin/etcd-install etcd/f213bf7cad66/etcd-v3.7.5-linux-arm64.tar.gz f213bf7cad661ff125d07dae8f9453425861a214e27946eab7d71babba20b9db
    step 0 systemctl start var-lib-etcd.mount
    step 0 systemctl enable etcd.service
    step 0 systemctl enable --now etcd-sync.timer etcd-restore etcd-backup.timer

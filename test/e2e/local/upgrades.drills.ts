@@ -28,7 +28,7 @@ async function install(project: CliProject, etcd: Awaited<ReturnType<typeof keys
 
 test.for([
   ["back", newestRelease("3.6"), `of etcd.sha256, set etcd.release to ${newestRelease("3.6")} and run`],
-  ["forward", "3.7.4", "set etcd.release to 3.7.4 or later, with its checksums"],
+  ["forward", newestRelease("3.7"), `set etcd.release to ${newestRelease("3.7")}`],
 ] as const)(
   "up: names the way %s if 3.7.3 cannot read the log",
   { timeout: STEP_MS },

@@ -190,7 +190,7 @@ const REFUSALS: readonly Scenario[] = [
       for (const members of [["a"], ["a2"]] as const) {
         await bed.edit({ members, release: "3.7.3" });
         await bed.succeeds(ISSUE_CERTIFICATES);
-        expect(await bed.refuses(bed.up)).toMatch(/\b3\.6\b.*then to 3\.7\.4 or later, with its checksums/);
+        expect(await bed.refuses(bed.up)).toMatch(/\b3\.6\b.*then to 3\.7\.5\b/);
         await bed.undo();
       }
       await bed.expectAsDefined();

@@ -126,7 +126,7 @@ describe.skipIf(labProblem() !== undefined)("etcd 3.5 to 3.7", { timeout: STEP_M
 
     for (const [advice, release] of [
       ["undo the change in the definition", etcd36!.release],
-      ["set etcd.release to 3.7.4 or later, with its checksums", "3.7.4"],
+      ["set etcd.release to 3.7.5", "3.7.5"],
     ] as const) {
       await lab.define({ etcd: await etcdOfRelease("3.7.3") });
       const { output } = await lab.run(...UP);

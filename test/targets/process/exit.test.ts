@@ -52,7 +52,7 @@ test("exitError: names the release that can read log entries from etcd 3.5", () 
     "panic: unmarshal should never fail (proto: cannot parse invalid wire-format data)",
   );
   const errorOf = (release: string) => exitError(folder, { how: "with code 2", release, logOffset: 0 });
-  const wayForward = "set etcd.release to 3.7.4 or later, with its checksums";
+  const wayForward = "set etcd.release to 3.7.5";
 
   // A new copy of the data would have the same entries.
   expect(errorOf("3.7.3")).not.toBeInstanceOf(DamagedDataError);
