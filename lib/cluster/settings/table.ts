@@ -270,7 +270,6 @@ export const SETTINGS = {
     ),
   ),
   /** TTL of etcd's `simple` authentication tokens, rounded up to seconds. @default "5m" */
-  // It needs a unit, although etcd's flag is in seconds: a plain number in an existing definition means milliseconds.
   authTokenTtl: setting("ETCD_AUTH_TOKEN_TTL", duration({ min: 1000 }), {
     format: (ms) => String(Math.ceil(ms / 1000)),
   }),

@@ -187,7 +187,7 @@ write_files:
      mkdir /usr/local/sbin/.new || return
      cd /usr/local/sbin/.new || return
      /usr/local/sbin/etcd-bucket get programs/programs.sha256 /etc/etcd/programs.sha256 || return
-     echo 'bf97bf3d18bd5bca94a07c3994d175957bb88b5bf3a132100b23b9bfccd02855  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return $FATAL
+     echo '9ebd2e02e7909a80c47474a1ece492309bd2ef1c4bad3607192d569853e499d6  /etc/etcd/programs.sha256' | sha256sum --check --quiet || return $FATAL
      sed 's|.* \(.*\)|programs/\1 \1|' /etc/etcd/programs.sha256 | xargs /usr/local/sbin/etcd-bucket get || return
      sha256sum --check --quiet --strict /etc/etcd/programs.sha256 || return $FATAL
      install -m 0644 ./*.* /etc/systemd/system || return
