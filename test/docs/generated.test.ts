@@ -24,7 +24,7 @@ test("docs/api.md has the construct and all exports; to update it, run: npm run 
 
 test("docs/definition.md has the current error messages; to update them, run: npm run docs", async () => {
   const page = resolve("docs/definition.md");
-  const [, definition = ""] = /has three errors:\n+```yaml\n(.*?)```/s.exec(readFileSync(page, "utf8")) ?? [];
+  const [, definition = ""] = /has an error:\n+```yaml\n(.*?)```/s.exec(readFileSync(page, "utf8")) ?? [];
   inEmptyFolder();
   writeFileSync("cluster.yaml", definition);
   const { stderr } = await cli("up");
