@@ -21,7 +21,7 @@ import {
   type VerificationReport,
   type VerifyOptions,
 } from "../verification";
-import { backupsToVerify } from "./backup-report";
+import { backupsToVerify, machinesToVerify } from "./target-reports";
 
 export interface Verification {
   /** Whether the checks found the cluster healthy. If not, the CLI exits with an error. */
@@ -226,7 +226,9 @@ export async function runChecks(
   { signal, showWait }: VerifyProgress,
 ): Promise<VerificationReport> {
   const { checks, skip, strict, waitMs } = options;
-  const all = { ...connection, checks, skip, strict, backups: backupsToVerify(options, outputs, signal) };
+  const backups = outputs && backupsToVerify(options, outputs, signal);
+  const machines = outputs && machinesToVerify(options, outputs, signal);
+  const all = { ...connection, checks, skip, strict, backups, machines };
   if (waitMs === undefined) return verify({ ...all, onNotice: printNotice });
 
   const defaultMs = connection.privateNetwork === true ? DEFAULT_WAIT_IN_PRIVATE_NETWORK_MS : DEFAULT_WAIT_MS;

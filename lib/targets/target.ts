@@ -16,7 +16,7 @@ import type { Io } from "../project/io";
 import type { MachineFile } from "../rendering/machine-layout";
 import type { PlannedChange } from "../terraform/json-output";
 import type { StateLocation } from "../terraform/state";
-import type { MachineReport } from "../verification/options";
+import type { MachineReports } from "../verification/options";
 
 /** The operations on one cluster that each deployment target (AWS, SSH or local) implements. */
 export interface DeploymentTarget {
@@ -44,13 +44,10 @@ export interface DeploymentTarget {
     use: (deployment: Deployment) => Promise<T>,
   ): Promise<T>;
   // Opening the store must be fast, because `verify` calls this too.
-  /**
-   * Runs `use` with access to the cluster's stored backups. Does not lock the cluster. Over SSH, `use` also gets what
-   * was found on the machines of the running members.
-   */
+  /** Runs `use` with access to the cluster's stored backups. Does not lock the cluster. */
   withBackups<T>(options: OpenOptions, io: Io, use: UseBackups<T>): Promise<T>;
-  /** Returns what was found on the machines of the running members, without reading the backups. Only over SSH. */
-  inspectMachines?(io: Io): Promise<readonly MachineReport[]>;
+  /** Returns what was found on each member's machine. Only over SSH. */
+  inspectMachines?(io: Io): Promise<MachineReports>;
   /**
    * Returns the members' logs or, on AWS, the commands that show them. Works without a quorum or locking.
    *
@@ -59,7 +56,7 @@ export interface DeploymentTarget {
   logs(request: LogRequest): Promise<readonly MemberLog[] | { readonly commands: readonly string[] }>;
 }
 
-export type UseBackups<T> = (store: BackupStore, machines?: readonly MachineReport[]) => Promise<T>;
+export type UseBackups<T> = (store: BackupStore) => Promise<T>;
 
 export interface LogRequest {
   /** Name of the member whose log is read; undefined for all members. */

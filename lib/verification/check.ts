@@ -9,9 +9,9 @@ import {
 } from "../client";
 import type { ListedMember, MemberFacts, MemberStatus, StatusAnswer } from "../client/member-status";
 import { hasDefinition, quotedCommand } from "../common/advice";
-import { joinAnd } from "../common/messages";
+import { joinAnd, reasonOf } from "../common/messages";
 import { groupBy } from "./group-by";
-import type { BackupReport, ClusterExpectation, MachineReports } from "./options";
+import type { BackupReport, ClusterExpectation, MachineReports, NoBackupReport } from "./options";
 import type { HashOptions } from "./probes/hashes";
 import type { Metrics } from "./probes/metrics";
 import type { PeerPort, ProbeOptions } from "./probes/ports";
@@ -82,6 +82,9 @@ export const unfinished = (
   remedy = "Check again, with a longer --call-timeout.",
 ): Finding => ({ ...skipped(`could not be checked: ${reason}`), kind: "unfinished", remedy });
 
+/** Returns the first line of an error. A reason is printed as a paragraph, and the rest may be a table or a list. */
+export const firstLineOf = (error: unknown): string => reasonOf(error).replace(/:?\n.*/s, "");
+
 export const warned = (reason: string, remedy?: string): Finding => ({ outcome: "warned", reason, remedy });
 
 export const failed = (reason: string, remedy?: string, endpoint?: Endpoint): Finding => ({
@@ -127,7 +130,8 @@ export interface CheckContext extends HashOptions, ProbeOptions {
   readonly keys: TemporaryKeys;
   /** The prefix of all keys that the checks write; ends with a slash. */
   readonly keyPrefix: string;
-  readonly backups?: (() => Promise<BackupReport | MachineReports | undefined>) | undefined;
+  readonly backups?: (() => Promise<BackupReport | NoBackupReport>) | undefined;
+  readonly machines?: (() => Promise<MachineReports>) | undefined;
   /** The etcd user that the checks log in as; `undefined` if they are anonymous or use only a client certificate. */
   readonly userName: string | undefined;
   readonly signal: AbortSignal | undefined;
@@ -170,6 +174,8 @@ export function votingMember(
 /** Whether the members report more than one cluster ID, in which case comparing their state is meaningless. */
 export const areInDifferentClusters = (members: readonly RespondingMember[]): boolean =>
   new Set(members.map(({ status }) => status.clusterId)).size > 1;
+
+export const noDefinition: Finding = skipped("requires the cluster's definition");
 
 export const differentClusters: Finding = skipped("the endpoints belong to different clusters");
 

@@ -66,7 +66,7 @@ export interface TunnelFailure extends Diagnostic {
 }
 
 /** The state of the backups that cdktf-etcd manages. */
-export interface BackupReport extends MachineReports {
+export interface BackupReport {
   readonly location: string;
   /** Whether the members take a backup automatically every hour. */
   readonly isHourly: boolean;
@@ -83,12 +83,13 @@ export interface BackupReport extends MachineReports {
   readonly problems: readonly (Diagnostic & { readonly isFailure?: boolean })[];
 }
 
-/** What was found on the machines. A cluster without backups has only this part of a {@link BackupReport}. */
-export interface MachineReports {
-  /** The running members whose machines were inspected over SSH. @default - none */
-  readonly machines?: readonly MachineReport[] | undefined;
-  /** Why the backups could not be read. @default - there was no error */
-  readonly backupError?: unknown;
+/** Why a cluster has no {@link BackupReport}: its backups are disabled, or its definition was not found. */
+export type NoBackupReport = "disabled" | "no-definition";
+
+/** A member whose machine could not be inspected. */
+export interface UninspectedMachine {
+  readonly name: string;
+  readonly failure: string;
 }
 
 /** What was found on the machine of a running member. */
@@ -99,6 +100,9 @@ export interface MachineReport {
   /** Why the member's data is at risk on its disk. @default - it is not */
   readonly diskProblem?: Diagnostic | undefined;
 }
+
+/** What was found on each member's machine, unless the definition was not found. */
+export type MachineReports = readonly (MachineReport | UninspectedMachine)[] | "no-definition";
 
 /**
  * The default timeout of one etcd request, the same as etcdctl's `--command-timeout`. It is not shorter, because

@@ -10,7 +10,7 @@ import { latestBackup } from "./checks/backups";
 import { checkAnswer, laterRefusal, memberAnswers, noAlarms } from "./checks/member-answers";
 import { sameData } from "./checks/same-data";
 import { certificateExpiries } from "./expiries";
-import type { BackupReport, ClusterConnection, MachineReports } from "./options";
+import type { BackupReport, ClusterConnection, MachineReports, NoBackupReport } from "./options";
 import { worstOutcome } from "./printers/summary";
 import type { HashOptions } from "./probes/hashes";
 import type { CheckReport, CheckResult, EndpointStatus, Verdict, VerificationReport } from "./report";
@@ -37,10 +37,15 @@ interface CheckOptions extends HashOptions {
    */
   readonly strict?: boolean | undefined;
   /**
-   * Returns the state of the cluster's backups, to check their age and integrity, and that of its machines.
+   * Returns the state of the cluster's backups, to check their age and integrity.
    * @default - backups are not checked
    */
-  readonly backups?: (() => Promise<BackupReport | MachineReports | undefined>) | undefined;
+  readonly backups?: (() => Promise<BackupReport | NoBackupReport>) | undefined;
+  /**
+   * Inspects the members' machines, to check their disks and whether they would start again.
+   * @default - machines are not checked
+   */
+  readonly machines?: (() => Promise<MachineReports>) | undefined;
 }
 
 /**
@@ -91,7 +96,7 @@ export async function verifyOnce(
       endpoints,
       checks: reports,
       certificates,
-      latestBackupAt: backups && "latest" in backups ? backups.latest.time : undefined,
+      latestBackupAt: typeof backups === "object" ? backups.latest?.time : undefined,
       startedAt,
       tookMs: performance.now() - began,
     });
@@ -176,8 +181,8 @@ function startRequests(session: Session, options: VerifyOptions): CheckContext {
     keys: new TemporaryKeys(session.probeOptions.callTimeoutMs),
     keyPrefix: randomKeyPrefix(),
     ...session.probeOptions,
-    // Users without access to the backups skip that check, so no other one may read them.
-    backups: options.skip?.includes(latestBackup.id) ? undefined : options.backups && once(options.backups),
+    backups: options.backups && once(options.backups),
+    machines: options.machines && once(options.machines),
     userName: options.user?.name,
     signal: options.signal,
     evenIfLarge: options.evenIfLarge ?? namedChecks?.includes(sameData.id),

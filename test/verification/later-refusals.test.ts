@@ -122,7 +122,7 @@ test.each(["database-size", "server-certificate", "client-access"])(
     const { endpoint, reopen } = await onlyOnce();
     const reopened = nextRefusal().then(reopen);
     // The verification waits for the backups.
-    const backups = () => reopened.then(() => undefined);
+    const backups = () => reopened.then(() => "disabled" as const);
     const checks = [id, "snapshot-age"];
     expectRefusal(await verify({ endpoints: [endpoint], tls: secure.tls, callTimeoutMs, checks, backups }));
   },

@@ -5,6 +5,7 @@ import {
   waitUntilHealthy,
   type ClusterExpectation,
   type ProgressEvent,
+  type VerifyOptions,
 } from "../../lib/verification";
 import { allChecks } from "../../lib/verification/checks";
 import { renderProgress } from "../../lib/verification/printers/table";
@@ -59,6 +60,28 @@ test("verify: mentions an unmeasured disk only if that check is requested, and d
   const requested = await verify({ expectation, ...LONG_TIMEOUT, checks: ["disk-latency"], strict: true });
   expect(renderTable(requested)).toMatch(/is healthy: .*; skipped: disk-latency$/);
   expect(renderTable(await verify({ expectation, ...LONG_TIMEOUT }))).not.toContain("disk");
+});
+
+test("verify: checks the disks without the backups, and names each check that could not run", async () => {
+  const summary = async (options: Partial<VerifyOptions>): Promise<string> =>
+    renderTable(await verify({ expectation, ...LONG_TIMEOUT, ...options }), { columns: 1000 });
+  const good = { name: "etcd-1", problems: [] };
+  const onRamDisk = { ...good, diskProblem: { message: "is on a RAM disk", remedy: "Move it." } };
+  const noDefinition = () => Promise.resolve("no-definition" as const);
+
+  expect(await summary({ skip: ["snapshot-age"], machines: () => Promise.resolve([onRamDisk]) })).toMatch(
+    /is on a RAM disk[^]*is unhealthy/,
+  );
+  expect(await summary({ machines: () => Promise.reject(new Error("ssh not found")) })).toMatch(
+    /! data disk\n +could not be checked: ssh not found/,
+  );
+  const unreachable = { name: "etcd-2", failure: "cannot use sudo" };
+  expect(await summary({ machines: () => Promise.resolve([good, unreachable]) })).toMatch(
+    /! data disk\n +could not be checked: etcd-2: cannot use sudo/,
+  );
+  expect(await summary({ backups: noDefinition, machines: noDefinition })).toMatch(
+    /; skipped: snapshot-age, data-disk, reboot-readiness$/,
+  );
 });
 
 test("verify: reports a killed member, and checks the others", async () => {
@@ -121,7 +144,7 @@ test("verify: warns about members on AWS whose operating system was installed mo
 test("verify: rejects when it is aborted, and removes its keys", async () => {
   const abort = new AbortController();
   // Reading the backups never ends, so the keys stay until the abort.
-  const backups = () => new Promise<undefined>(() => undefined);
+  const backups = () => new Promise<never>(() => undefined);
   const verifying = verify({ expectation, backups, signal: abort.signal });
   await expect.poll(keysLeft, { interval: 10, timeout: 30_000 }).not.toBe("");
   abort.abort(new Error("aborted"));

@@ -52,6 +52,7 @@ const asOptions = (options: readonly string[]): string[] => options.flatMap((opt
 /** An OpenSSH master connection to a machine. Remote commands and port forwarding share it until this process exits. */
 export class SshConnection {
   private static readonly all = new Map<string, SshConnection>();
+  private static logins: Promise<unknown> = Promise.resolve();
   isRoot = false;
   /** Why the SSH connection could not be opened or was lost; undefined while it works. */
   failure: TunnelFailure | undefined;
@@ -91,7 +92,19 @@ export class SshConnection {
    * @param onLine prints that a login is still waiting for its machine
    * @throws {ExternalError} if `ssh` is not in PATH
    */
-  static async to(
+  static to(
+    machines: readonly SshMachine[],
+    login: SshLogin,
+    signal: AbortSignal,
+    onLine?: (line: string) => void,
+  ): Promise<SshConnection[]> {
+    // Concurrent callers take turns, so that none gets a connection whose login is still in progress.
+    const opened = SshConnection.logins.then(() => SshConnection.openAll(machines, login, signal, onLine));
+    SshConnection.logins = opened.catch(() => undefined);
+    return opened;
+  }
+
+  private static async openAll(
     machines: readonly SshMachine[],
     login: SshLogin,
     signal: AbortSignal,

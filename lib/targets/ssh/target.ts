@@ -19,7 +19,7 @@ import type {
   OpenOptions,
   UseBackups,
 } from "../target";
-import type { MachineReport } from "../../verification/options";
+import type { MachineReport, MachineReports, UninspectedMachine } from "../../verification/options";
 import { SshBackupStore } from "./backups";
 import { SshConnection } from "./connection";
 import { diskProblem } from "./data-disk";
@@ -62,14 +62,13 @@ export class SshTarget implements DeploymentTarget {
         printNotice(`warning: cannot read the backups on ${host.label}: ${message}`);
       }
       // Only `backup take` adds to this store. Restores and upgrades use that of the deployment.
-      const store = new SshBackupStore(fleet, { ...options, leavesReserve: true }, io);
-      return use(store, machineReports(fleet));
+      return use(new SshBackupStore(fleet, { ...options, leavesReserve: true }, io));
     });
   }
 
-  inspectMachines(io: Io): Promise<MachineReport[]> {
+  inspectMachines(io: Io): Promise<MachineReports> {
     return Fleet.with(this.cluster, { ...io, withoutLock: true }, (fleet) =>
-      Promise.resolve(machineReports(fleet)),
+      Promise.resolve(fleet.wanted.map((host) => uninspected(fleet, host) ?? machineReport(fleet, host))),
     );
   }
 
@@ -111,8 +110,11 @@ export class SshTarget implements DeploymentTarget {
   }
 }
 
-const machineReports = (fleet: Fleet): MachineReport[] =>
-  fleet.running.filter((host) => fleet.wanted.includes(host)).map((host) => machineReport(fleet, host));
+/** Returns why a machine has no running member to report on; undefined if it has one. */
+function uninspected(fleet: Fleet, host: Host): UninspectedMachine | undefined {
+  if (fleet.running.includes(host)) return undefined;
+  return { name: host.label, failure: host.failure?.message ?? "no running member of this cluster found" };
+}
 
 /** Returns the problem of a running member's disk, and what would keep it from starting or from taking backups. */
 function machineReport(fleet: Fleet, host: Host): MachineReport {

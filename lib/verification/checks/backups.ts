@@ -1,9 +1,10 @@
 import { quotedCommand } from "../../common/advice";
-import { reasonOf } from "../../common/messages";
 import { humanizeDuration } from "../../common/time";
 import {
   allMetrics,
   failed,
+  firstLineOf,
+  noDefinition,
   notApplicable,
   passed,
   warned,
@@ -11,7 +12,7 @@ import {
   type CheckContext,
   type Finding,
 } from "../check";
-import type { BackupReport, MachineReports } from "../options";
+import type { BackupReport } from "../options";
 import { processAgeMs } from "../probes/metrics";
 
 const HOUR_MS = 3_600_000;
@@ -30,17 +31,17 @@ export const latestBackup: Check = {
 };
 
 async function checkBackups(context: CheckContext): Promise<Finding[]> {
-  const report = await context.backups?.().catch((backupError: unknown): MachineReports => ({ backupError }));
-  if (report?.backupError !== undefined) {
+  const report = await context.backups?.().catch((error: unknown) => ({ error }));
+  if (report === undefined || report === "disabled") return [notApplicable("backups are not checked")];
+  if (report === "no-definition") return [noDefinition];
+  if ("error" in report) {
     return [
       warned(
-        // A reason is printed as a paragraph, and the rest of an error may be a table or a list.
-        `cannot read the backups: ${reasonOf(report.backupError).replace(/:?\n.*/s, "")}`,
+        `cannot read the backups: ${firstLineOf(report.error)}`,
         `Run ${quotedCommand("backup")} for details. Without access to them, use --skip snapshot-age.`,
       ),
     ];
   }
-  if (report === undefined || !("location" in report)) return [notApplicable("backups are not checked")];
 
   const uptimeMs = Math.max(0, ...(await allMetrics(context)).map((metrics) => processAgeMs(metrics) ?? 0));
   return [

@@ -1,6 +1,20 @@
 /** Checks of what was found on the machines of the running members. They apply only over SSH. */
-import { failed, notApplicable, passed, warned, type Check, type CheckContext, type Finding } from "../check";
+import {
+  failed,
+  firstLineOf,
+  noDefinition,
+  notApplicable,
+  passed,
+  unfinished,
+  warned,
+  type Check,
+  type CheckContext,
+  type Finding,
+} from "../check";
 import type { MachineReport } from "../options";
+
+const WITHOUT_SSH =
+  "Check that you can log in and use sudo. Without that access, use --skip data-disk,reboot-readiness.";
 
 /** Checks that the members' data is on a real disk, which has room. */
 export const dataDisk: Check = {
@@ -26,11 +40,15 @@ export const rebootReadiness: Check = {
 };
 
 async function checkMachines(
-  { backups }: CheckContext,
+  { machines }: CheckContext,
   check: (machine: MachineReport) => Finding[],
 ): Promise<Finding[]> {
-  // `latestBackup` reports why the machines cannot be read.
-  const { machines = [] } = (await backups?.().catch(() => undefined)) ?? {};
-  if (machines.length === 0) return [notApplicable("no running member was inspected over SSH")];
-  return machines.flatMap(check);
+  const reports = await machines?.().catch((error: unknown) => ({ error }));
+  if (reports === undefined) return [notApplicable("only for members over SSH")];
+  if (reports === "no-definition") return [noDefinition];
+  if ("error" in reports) return [unfinished(firstLineOf(reports.error), WITHOUT_SSH)];
+
+  return reports.flatMap((machine) =>
+    "failure" in machine ? unfinished(`${machine.name}: ${machine.failure}`, WITHOUT_SSH) : check(machine),
+  );
 }

@@ -62,8 +62,8 @@ describe("owners and modes", OPTIONS, () => {
   }, STEP_MS);
   afterAll(() => lab?.dispose(), STEP_MS);
 
-  test("verify: skips the check without SSH, and up leaves stricter modes alone", async () => {
-    expect(await readiness(lab, "--skip", "snapshot-age")).toMatch(/^skipped/);
+  test("verify: checks the machines without the backups, and up leaves stricter modes alone", async () => {
+    expect(await readiness(lab, "--skip", "snapshot-age")).toMatch(/^passed/);
     await onAll("chmod 600 /etc/etcd/etcd.env; chmod 700 /usr/local/sbin/etcd-*");
     await expectRepaired();
   });

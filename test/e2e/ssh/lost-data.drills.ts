@@ -15,6 +15,7 @@ import {
   up,
   UP,
 } from "../../support/lab/ssh/expectations";
+import { noSudo } from "../../support/lab/ssh/faults";
 import { CLI, SshLab, THREE } from "../../support/lab/ssh/ssh-lab";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
@@ -38,8 +39,8 @@ function leaveFree(bytes: number): Promise<string> {
 }
 
 /** Runs a `verify` that must fail. @returns its output */
-async function unhealthy(): Promise<string> {
-  const { code, output } = await lab.run(...VERIFY);
+async function unhealthy(...options: readonly string[]): Promise<string> {
+  const { code, output } = await lab.run(...VERIFY, ...options);
   expect(code, output).toBe(1);
   return output;
 }
@@ -81,7 +82,18 @@ describe("three machines", { timeout: 3 * STEP_MS, skip: labProblem() !== undefi
     const name = await lab.on("etcd01", "date -u +%Y%m%dT%H%M%SZ_r999_k1_v3.7.3_etcd01.db.gz");
     await onAll(`head -c 100 /dev/urandom | gzip >${folder}/${name}`);
     expect(await unhealthy()).toMatch(new RegExp(`(?=[^]*cannot read the backups)[^]*${IN_MEMORY}`));
+    expect(await unhealthy("--skip", "snapshot-age")).toContain(IN_MEMORY);
     await onAll(`rm ${folder}/${name}`);
+  });
+
+  test("verify: warns about a machine that it cannot inspect, until its advice is followed", async () => {
+    await noSudo.cause(lab, "etcd02");
+    const output = await lab.succeeds(...VERIFY);
+    expect(output).toMatch(/! data disk\s+could not be checked: etcd02: cannot use sudo/);
+
+    const [, ids = ""] = /use\s+--skip\s+(data-disk[\w,-]+)/.exec(output) ?? [];
+    expect(await lab.succeeds(...VERIFY, "--skip", ids)).not.toContain("could not be checked");
+    await noSudo.undo(lab, "etcd02");
   });
 
   test("verify: fails for a nearly full disk, until there is as much room as it advises", async () => {
