@@ -1,5 +1,6 @@
 /** Changes of etcd's member list. Each request can be repeated. */
 import { ClusterClient, EndpointProblem, isAboutUser, settle, type MemberRequest } from "../client";
+import { endpointProblem } from "../client/classify";
 import { getStatus, listMembers } from "../client/member-status";
 import { quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
@@ -43,6 +44,8 @@ export interface EtcdRequest {
   readonly catchUpMs?: number;
   /** Called before each retry of a failed etcd request. It can throw to stop the retries. */
   readonly onWait?: () => Promise<void>;
+  /** Whether only the leader may get the request. @default - any member */
+  readonly needsLeader?: boolean;
 }
 
 export type NewMember = Omit<WantedMember, "settings">;
@@ -117,8 +120,9 @@ function peerEntry(decimalId: string, url: string): string {
 
 /** Sends a request, and retries until etcd accepts it or reports that it was already carried out. Throws on timeout. */
 export async function send(client: ClusterClient, request: EtcdRequest, signal: AbortSignal): Promise<void> {
+  const deliver = request.needsLeader === true ? askLeader : ask;
   await untilAccepted(request, signal, () =>
-    ask(client, request.call).catch((error: unknown) => {
+    deliver(client, request.call).catch((error: unknown) => {
       // An earlier attempt may have succeeded, although its response did not arrive in time.
       if (request.done === undefined || !isAbout(error, request.done)) throw error;
     }),
@@ -128,6 +132,15 @@ export async function send(client: ClusterClient, request: EtcdRequest, signal: 
 /** Sends a request to any member that answers. */
 async function ask<T>(client: ClusterClient, request: MemberRequest<T>): Promise<T> {
   return (await client.hedged((member) => member.call(request))).value;
+}
+
+/** Sends a request to the member that reports that it is the leader. */
+async function askLeader<T>(client: ClusterClient, request: MemberRequest<T>): Promise<T> {
+  const { member: leader } = await client.hedged(async (member) => {
+    const { isLeader } = await getStatus(member);
+    if (!isLeader) throw endpointProblem("no-leader", "is not the leader, and no leader responds");
+  });
+  return leader.call(request);
 }
 
 /**

@@ -41,6 +41,8 @@ export async function promote(promotion: Promotion): Promise<void> {
   const request: EtcdRequest = {
     purpose,
     call: ({ cluster }, call) => cluster.memberPromote({ ID: decimal(learner.id) }, call),
+    // A follower forwards it without the user of our certificate: https://github.com/etcd-io/etcd/issues/20757
+    needsLeader: true,
     done: /can only promote a learner member$/,
     catchUpMs,
     onWait: () => onWait().then(untilStoring),

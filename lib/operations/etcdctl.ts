@@ -1,11 +1,10 @@
 /** Runs etcdctl for a cluster. Downloads it if it is not installed. */
 import { existsSync } from "node:fs";
 import { resolveProgram, type ResolveEtcdOptions } from "../binaries/resolve-etcd";
-import { addressOf, isAboutUser, parseEndpoints } from "../client";
+import { addressOf, parseEndpoints } from "../client";
 import { compareReleases } from "../cluster/etcd-release";
 import type { ClusterOutputs } from "../cluster/outputs";
-import { quotedCommand } from "../common/advice";
-import { ExternalError, UsageError } from "../common/errors";
+import { UsageError } from "../common/errors";
 import { quoteForShell } from "../common/messages";
 import { printNotice } from "../common/print";
 import { parseCallTimeout, tunnelsIfNeeded } from "../connection/connect";
@@ -23,7 +22,7 @@ import { openSockets, type TunnelSockets } from "../connection/tunnel-sockets";
 import { parseUser } from "../project/credentials";
 import { definitionFile, ignoreOwnError, loadCluster } from "../project/definition-file";
 import { deployedOn } from "../targets";
-import { status, type ClusterConnection } from "../verification";
+import { endpointChoiceFor } from "./etcdctl-endpoints";
 import { runCommand } from "./run-command";
 
 export interface EtcdctlOptions extends EndpointOptions {
@@ -77,13 +76,13 @@ async function runOnMembers(args: readonly string[], options: EtcdctlOptions, si
   let errors = "";
   try {
     let endpoints = members.selected ?? parseEndpoints(cluster).map(({ url }) => url);
-    // `snapshot save` accepts only one endpoint, and waits forever if it does not respond.
-    if (words[0] === "snapshot" && words[1] === "save") {
+    const choose = endpointChoiceFor(words);
+    if (choose !== undefined) {
       const timeout = etcdctlVariables(process.env).commandTimeout ?? "5s";
       const callTimeoutMs = parseCallTimeout("ETCDCTL_COMMAND_TIMEOUT", timeout);
       const { connectTo, tunnelFailure } = tunnels ?? {};
       const candidates = { endpoints, tls, signal, connectTo, tunnelFailure, callTimeoutMs };
-      endpoints = [await healthyEndpoint(candidates)];
+      endpoints = await choose(candidates);
     }
 
     sockets = tunnels && openSockets(endpoints, tunnels);
@@ -242,28 +241,4 @@ async function resolveMembers(options: EtcdctlOptions): Promise<ResolvedMembers>
 function normalizedAddress(endpoint: string): string {
   const { host, port } = addressOf(endpoint);
   return host === "localhost" ? `127.0.0.1:${port}` : `${host}:${port}`;
-}
-
-/**
- * Chooses the endpoint for `etcdctl snapshot save`. Prefers a voting member that has a leader and no alarm. Falls back
- * to any member that responds, because a snapshot does not need a quorum.
- *
- * @throws {ExternalError} if no member responds
- */
-async function healthyEndpoint(connection: ClusterConnection): Promise<string> {
-  const rows = await status(connection);
-  const healthy = rows.find(
-    ({ status: member }) =>
-      member?.leaderId !== undefined &&
-      !member.isLearner &&
-      member.alarms.every(({ memberId }) => memberId !== member.memberId),
-  );
-  // Members with authentication may deny access to their status, but respond.
-  const chosen = healthy ?? rows.find(({ problem }) => problem === undefined || isAboutUser(problem.kind));
-  if (chosen !== undefined) return chosen.endpoint;
-
-  const [first] = rows;
-  throw new ExternalError(`no member responds: ${first?.endpoint}: ${first?.problem?.message}`, {
-    remedy: `to see the cause for each member, run ${quotedCommand("verify")}`,
-  });
 }

@@ -27,7 +27,8 @@ export const DATA_DIR = "--data-dir=";
 
 export class RawMember {
   private child: ChildProcess | undefined;
-  private log = "";
+  /** The end of its output. */
+  log = "";
 
   constructor(
     readonly name: string,
