@@ -1,4 +1,4 @@
-import { EndpointProblem, type ClusterClient } from "../client";
+import { EndpointProblem, type ClusterClient, type MemberClient } from "../client";
 import { getStatus, listMembers, type ListedMember, type MemberStatus } from "../client/member-status";
 import { failureTolerance } from "../cluster/cluster";
 import { ExternalError } from "../common/errors";
@@ -10,7 +10,7 @@ import { votersOf } from "./cluster-state";
 import { downtimeError } from "./guards";
 import { untilHealthy, type WaitOptions } from "./health";
 import { handOver, moveLeader, type Handover } from "./leadership";
-import { requireLongLeases } from "./lease-risk";
+import { requireShortPause, requireSmallDatabases, shortestLeaseSeconds, type Pause } from "./lease-risk";
 
 export interface DefragmentedMember {
   readonly name: string;
@@ -44,7 +44,8 @@ const LOG_FILE_BYTES = 64e6;
  * first hands over to another member.
  *
  * @param client is connected to all members of `connection`
- * @throws {LeaseRiskError} if a lease could expire, and that is not allowed
+ * @throws {LeaseRiskError} if a lease could expire, by the size of the database or by the last member's pause, and
+ * that is not allowed
  * @throws {UsageError} if the quorum needs every member, and downtime is not allowed
  * @throws {ExternalError} if the members stay unhealthy, or an endpoint seems to be a load balancer that hides members
  */
@@ -67,10 +68,13 @@ export async function defragment(
   );
   const leaderLast = members.toSorted((a, b) => Number(a.status.isLeader) - Number(b.status.isLeader));
 
-  // This refusal comes first, because the name of the option that overrides both only suggests an outage.
   const voter = leaderLast.findLast(({ status }) => !status.isLearner);
   const due = checked.filter((status) => reasonToSkip(status, shouldDefragment) === undefined);
-  if (!allowLeaseExpiry && voter !== undefined) await requireLongLeases(voter, due);
+  const protectsLeases = !allowLeaseExpiry && due.length > 0 && !checked.some(isFull);
+  // The leases are read before the first pause, because one that expires in it is no longer listed.
+  const ttlSeconds = protectsLeases && voter !== undefined ? await shortestLeaseSeconds(voter) : Infinity;
+  // This refusal comes first, because the name of the option that overrides both only suggests an outage.
+  requireSmallDatabases(due, ttlSeconds);
 
   const listed = (await client.hedged(listMembers)).value;
   if (failureTolerance(votersOf(listed).length) === 0) {
@@ -84,6 +88,7 @@ export async function defragment(
   const results: DefragmentedMember[] = [];
   /** The endpoint at which each member answered, by member ID. Several endpoints can lead to the same member. */
   const reached = new Map<string, string>();
+  let lastPause: Pause | undefined;
   for (const { member } of leaderLast) {
     const before = await getStatus(member);
     if (reached.has(before.memberId)) continue;
@@ -97,17 +102,11 @@ export async function defragment(
       continue;
     }
 
+    if (lastPause !== undefined) requireShortPause(lastPause, name, ttlSeconds);
     if (before.isLeader) await handOverFirst(before.memberId, listed, checked, actions);
-    const startedAt = performance.now();
-    // The free disk space cannot be checked in advance, because etcd does not report it.
-    await member
-      .call((etcd, call) => etcd.maintenance.defragment(call), {
-        callTimeoutMs: CALL_TIMEOUT_MS,
-        needsQuorum: false,
-      })
-      .catch((error: unknown) => explainFullDisk(error, name, before));
-    const took = humanizeDuration(performance.now() - startedAt);
+    lastPause = await defragmentMember(member, name, before);
 
+    const took = humanizeDuration(lastPause.durationMs);
     const { dbSizeBytes } = await getStatus(member);
     onLine(`${name}: ${humanizeBytes(before.dbSizeBytes)} → ${humanizeBytes(dbSizeBytes)} in ${took}`);
     results.push({ name, bytesBefore: before.dbSizeBytes, bytesAfter: dbSizeBytes });
@@ -116,6 +115,18 @@ export async function defragment(
 
   reportMissed(listed, reached, onLine);
   return results;
+}
+
+async function defragmentMember(member: MemberClient, name: string, status: MemberStatus): Promise<Pause> {
+  const startedAt = performance.now();
+  // The free disk space cannot be checked in advance, because etcd does not report it.
+  await member
+    .call((etcd, call) => etcd.maintenance.defragment(call), {
+      callTimeoutMs: CALL_TIMEOUT_MS,
+      needsQuorum: false,
+    })
+    .catch((error: unknown) => explainFullDisk(error, name, status));
+  return { name, durationMs: performance.now() - startedAt };
 }
 
 /**
@@ -193,7 +204,9 @@ const freePercent = ({ dbSizeBytes, dbSizeInUseBytes = 0 }: MemberStatus): numbe
  * quota, even a little reclaimed space lets writes continue.
  */
 const hasFreeSpace = (status: MemberStatus): boolean =>
-  freePercent(status) >= MIN_FREE_PERCENT || status.alarms.some(({ type }) => type === "NOSPACE");
+  freePercent(status) >= MIN_FREE_PERCENT || isFull(status);
+
+const isFull = ({ alarms }: MemberStatus): boolean => alarms.some(({ type }) => type === "NOSPACE");
 
 /** Moves the leadership to another voter, if there is one, before the leader is defragmented. Throws if that fails. */
 async function handOverFirst(

@@ -3,50 +3,84 @@ import type { MemberClient } from "../client";
 import type { MemberStatus } from "../client/member-status";
 import { UsageError } from "../common/errors";
 import { humanizeBytes } from "../common/messages";
+import { humanizeDuration } from "../common/time";
 
-/** The shortest safe TTL per GB in use: a pause of 10 s, doubled as a margin, within the last two thirds of the TTL. */
-const SAFE_TTL_SECONDS_PER_GB = 30;
+/** The shortest safe TTL, as a multiple of a pause: doubled as a margin, it must fit into two thirds of the TTL. */
+const SAFE_TTL_FACTOR = 3;
+/** The pause to expect for each GB in use, until one has been measured. */
+const EXPECTED_SECONDS_PER_GB = 10;
 /** How many leases are read at once. */
 const BATCH_SIZE = 200;
 /** etcd sorts all leases for the list, and the requests of a batch wait for each other. */
 const LONG_CALL = { callTimeoutMs: 60_000 };
 
 /** The refusal to defragment, because a lease could expire. */
-export class LeaseRiskError extends UsageError {}
+export class LeaseRiskError extends UsageError {
+  constructor(message: string) {
+    super(message, {
+      remedy:
+        "stop the applications that hold such leases\nto accept the loss instead, run the same command with --allow-downtime",
+    });
+  }
+}
+
+/** How long a member did not respond, because it was defragmented. */
+export interface Pause {
+  readonly name: string;
+  readonly durationMs: number;
+}
 
 /**
- * Checks that leases outlast the defragmentation of `members`, unless the alarm NOSPACE makes it urgent.
+ * Checks that a lease of `ttlSeconds` outlasts the expected pause of each of `members`.
+ *
+ * @throws {LeaseRiskError} if it is too short
+ */
+export function requireSmallDatabases(members: readonly MemberStatus[], ttlSeconds: number): void {
+  const bytes = Math.max(0, ...members.map((status) => status.dbSizeInUseBytes ?? status.dbSizeBytes));
+  if (outlasts(ttlSeconds, (EXPECTED_SECONDS_PER_GB * bytes) / 1e9)) return;
+
+  throw new LeaseRiskError(
+    `a lease of ${ttlSeconds} s could expire while a member copies ${humanizeBytes(bytes)}, which would delete its keys`,
+  );
+}
+
+/**
+ * Checks that a lease of `ttlSeconds` outlasts a pause of the member `next` that is as long as the last one.
+ *
+ * @throws {LeaseRiskError} if it is too short
+ */
+export function requireShortPause({ name, durationMs }: Pause, next: string, ttlSeconds: number): void {
+  if (outlasts(ttlSeconds, durationMs / 1000)) return;
+
+  throw new LeaseRiskError(
+    `stopped before ${next}: ${name} paused for ${humanizeDuration(durationMs)}, so a lease of ${ttlSeconds} s could expire, which would delete its keys`,
+  );
+}
+
+const outlasts = (ttlSeconds: number, pauseSeconds: number): boolean =>
+  ttlSeconds >= SAFE_TTL_FACTOR * pauseSeconds;
+
+/**
+ * Returns the TTL of the shortest lease; `Infinity` without leases.
  *
  * @param voter the member to ask, preferably the leader
- * @throws {LeaseRiskError} if a lease is too short
  */
-export async function requireLongLeases(
-  voter: { readonly member: MemberClient; readonly status: MemberStatus },
-  members: readonly MemberStatus[],
-): Promise<void> {
-  const bytes = Math.max(0, ...members.map((status) => status.dbSizeInUseBytes ?? status.dbSizeBytes));
-  const safeSeconds = (SAFE_TTL_SECONDS_PER_GB * bytes) / 1e9;
-  // No lease is shorter than a second.
-  if (safeSeconds <= 1 || voter.status.alarms.some(({ type }) => type === "NOSPACE")) return;
-
+export async function shortestLeaseSeconds(voter: {
+  readonly member: MemberClient;
+  readonly status: MemberStatus;
+}): Promise<number> {
   const { leases } = await voter.member.call((etcd, call) => etcd.leaseClient.leaseLeases(call), LONG_CALL);
   // The leader lists the leases that expire next first. A follower knows no expiry, so its order is random: `Leases` in
   // https://github.com/etcd-io/etcd/blob/release-3.6/server/lease/lessor.go
   const count = voter.status.isLeader ? BATCH_SIZE : leases.length;
 
+  let shortest = Infinity;
   for (let start = 0; start < count; start += BATCH_SIZE) {
     const batch = leases.slice(start, start + BATCH_SIZE);
-    const seconds = Math.min(...(await Promise.all(batch.map(({ ID }) => grantedSeconds(voter.member, ID)))));
-    if (seconds < safeSeconds) {
-      throw new LeaseRiskError(
-        `a lease of ${seconds} s could expire while a member copies ${humanizeBytes(bytes)}, which would delete its keys`,
-        {
-          remedy:
-            "stop the applications that hold such leases\nto accept the loss instead, run the same command with --allow-downtime",
-        },
-      );
-    }
+    const seconds = await Promise.all(batch.map(({ ID }) => grantedSeconds(voter.member, ID)));
+    shortest = Math.min(shortest, ...seconds);
   }
+  return shortest;
 }
 
 /** Returns the TTL with which a lease was granted; `Infinity` if the lease has ended. */

@@ -1,11 +1,12 @@
 /** `maintain` and `defrag` with leases that could expire while a member is defragmented. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { prefixRange } from "../../lib/client";
 import { getStatus } from "../../lib/client/member-status";
-import { etcdOfRelease, RELEASES } from "../support/etcd";
+import { defaultEtcd, etcdOfRelease, RELEASES } from "../support/etcd";
 import { cli, inEmptyFolder } from "../support/in-process";
+import { GrpcProxy } from "../support/network/grpc-proxy";
 import { RawCluster } from "../support/raw-cluster";
-import { LONG_MS } from "../support/timeouts";
+import { LONG_MS, WAIT } from "../support/timeouts";
 import { commandsIn, connectTo, fragment, grant, holdKey, localCluster, RISK } from "./support/leases";
 
 const LONG = { timeout: LONG_MS };
@@ -43,7 +44,7 @@ test.each(RELEASES)("defrag: finds one short lease among 10,000 with etcd %s", L
   for (let count = 0; count < 10_000; count += 200) {
     await Promise.all(Array.from({ length: 200 }, () => grant(member, 3600)));
   }
-  const revoke = await holdKey(member, binaries.etcdctl, {});
+  const { revoke } = await holdKey(member, binaries.etcdctl, {});
 
   const leader = await cluster.leader();
   const follower = cluster.members.find(({ name }) => name !== leader)!.endpoint;
@@ -56,3 +57,49 @@ test.each(RELEASES)("defrag: finds one short lease among 10,000 with etcd %s", L
   expect(code, stderr).toBe(0);
   expect(stdout).toContain(" → ");
 });
+
+test(
+  "defrag: stops after a pause that was too long for a lease, even if that has expired",
+  LONG,
+  async () => {
+    inEmptyFolder();
+    const binaries = await defaultEtcd();
+    const cluster = await RawCluster.start({ binaries });
+    onTestFinished(() => cluster.stop());
+    const leader = await cluster.leader();
+    const [first, ...others] = cluster.members.toSorted(
+      (a, b) => +(a.name === leader) - +(b.name === leader),
+    );
+    const proxy = await GrpcProxy.to(first!.endpoint);
+    const defrag = (...options: string[]) =>
+      cli("defrag", "--endpoints", [proxy, ...others].map(({ endpoint }) => endpoint).join(), ...options);
+
+    const member = connectTo([others[0]!.endpoint], undefined);
+    /** Delays the first member's defragmentation until a lease has expired. */
+    const withLongPause = async (...options: string[]) => {
+      // The database is so small that the expected pause is far below the lease.
+      await fragment(member, 10, 0);
+      const { stopRenewing } = await holdKey(member, binaries.etcdctl, {});
+      proxy.held = "Defragment";
+      const running = defrag(...options);
+      await vi.waitUntil(() => proxy.waiting.length > 0, WAIT);
+      stopRenewing();
+      await expect.poll(() => cluster.etcdctl(["lease", "list"]), WAIT).toContain("found 0 leases");
+      await proxy.release();
+      return running;
+    };
+
+    const stopped = await withLongPause();
+    expect(stopped.stderr).toMatch(
+      /stopped before etcd-\d: etcd-\d paused for .*, so a lease of 5 s could expire/,
+    );
+    expect(stopped.stdout.match(/ → /g)).toHaveLength(1);
+    expect(stopped.code).toBe(2);
+    // The application has stopped, as the advice says.
+    const { stdout } = await defrag();
+    for (const { name } of others) expect(stdout).toMatch(new RegExp(`^${name}: .* → `, "m"));
+
+    const allowed = await withLongPause("--allow-downtime");
+    expect(allowed.stdout.match(/ → /g), allowed.stderr).toHaveLength(3);
+  },
+);

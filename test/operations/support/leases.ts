@@ -20,9 +20,9 @@ export function connectTo(endpoints: readonly string[], tls: TlsOptions | undefi
   return client.all[0]!;
 }
 
-/** Leaves {@link IN_USE_MB} in use, and `freeMb` of free pages. */
-export async function fragment(member: MemberClient, freeMb: number): Promise<void> {
-  await fill(member, IN_USE_MB * 125, 7500);
+/** Leaves `inUseMb` in use, and `freeMb` of free pages. */
+export async function fragment(member: MemberClient, freeMb: number, inUseMb = IN_USE_MB): Promise<void> {
+  await fill(member, inUseMb * 125, 7500);
   const put = (bytes: number) =>
     member.call(({ kv }, call) => kv.put({ key: Buffer.from("large"), value: Buffer.alloc(bytes) }, call));
   for (let count = 0; count < freeMb; count += 1) await put(1e6);
@@ -41,14 +41,17 @@ export async function grant(member: MemberClient, TTL: number): Promise<string> 
   return (await member.call(({ leaseClient }, call) => leaseClient.leaseGrant({ TTL }, call))).ID;
 }
 
-/** Writes a key with a short lease, which etcdctl renews. Returns a function that ends the lease. */
+/** Writes a key with a short lease, which etcdctl renews. Returns two ways to end the lease. */
 export async function holdKey(member: MemberClient, etcdctl: string, env: NodeJS.ProcessEnv) {
   const ID = await grant(member, SHORT_SECONDS);
   const args = ["lease", "keep-alive", BigInt(ID).toString(16), `--endpoints=${member.endpoint.url}`];
   const renewer = spawn(etcdctl, args, { env, stdio: "ignore" });
   onTestFinished(() => void renewer.kill());
   await member.call(({ kv }, call) => kv.put({ key: Buffer.from(`/leased/${ID}`), lease: ID }, call));
-  return () => member.call(({ leaseClient }, call) => leaseClient.leaseRevoke({ ID }, call));
+  return {
+    revoke: () => member.call(({ leaseClient }, call) => leaseClient.leaseRevoke({ ID }, call)),
+    stopRenewing: () => void renewer.kill(),
+  };
 }
 
 /** Starts a local cluster with TLS and authentication, fragments it, and holds a key with a short lease. */
