@@ -8,6 +8,7 @@ import {
   isPemFile,
   problemOf,
   readPemFile,
+  memberCaProblems,
   tlsProblems,
   type FileProblem,
 } from "../x509/files";
@@ -48,7 +49,7 @@ export function examineAuthority(plan: AuthorityPlan, { projectDir, now }: Pki):
   const signing = key && trusted.find((candidate) => candidate.checkPrivateKey(key));
   const certificate = signing ?? trusted[0];
 
-  const problems = tlsProblems({ ca });
+  const problems = memberCaProblems(ca);
   // A missing key only matters when a certificate has to be signed.
   if (keyProblem?.kind === "unreadable" || keyProblem?.kind === "unusable") problems.push(keyProblem);
   if (isPemFile(ca) && certificate !== undefined) {

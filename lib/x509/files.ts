@@ -3,11 +3,11 @@ import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { basename, resolve } from "node:path";
 import { ExternalError, type Diagnostic } from "../common/errors";
-import { quoteForShell, reasonOf } from "../common/messages";
+import { quote, quoteForShell, reasonOf } from "../common/messages";
 import { readInputBytes } from "../common/read-input";
 import { namesOf, subjectOf } from "./facts";
 import { faultsOf, type Fault, type Requirements } from "./faults";
-import { certificatesIn, firstBadBlock, privateKeyIn } from "./pem";
+import { certificatesIn, firstBadBlock, firstNonCertificate, privateKeyIn } from "./pem";
 
 export interface PemFile {
   /** How messages name the file, for example `--key client.key`. */
@@ -143,7 +143,7 @@ function fileProblems(
  * Reports the first block that etcd cannot read. It skips most of them without an error, such as a new CA that was
  * appended to a file, and does not start with a damaged CA.
  */
-export function badBlockProblems({ title, path, content }: PemFile): FileProblem[] {
+function badBlockProblems({ title, path, content }: PemFile): FileProblem[] {
   const block = firstBadBlock(content);
   if (block === undefined) return [];
 
@@ -160,6 +160,23 @@ export function badBlockProblems({ title, path, content }: PemFile): FileProblem
   }[block.cause];
   const fault = `has a block in line ${block.line} that etcd cannot read: ${reason}`;
   return [problemOf("unusable", title, fault, remedy)];
+}
+
+/**
+ * Reports why a member cannot use a CA file. etcd parses every block as a certificate, and does not start if that
+ * fails: `NewCertPool` in https://github.com/etcd-io/etcd/blob/v3.7.5/client/pkg/tlsutil/tlsutil.go
+ */
+export function memberCaProblems(file: PemFile | FileProblem | undefined): FileProblem[] {
+  const problems = fileProblems(file, "certificate");
+  if (problems.length > 0 || !isPemFile(file)) return problems;
+
+  const block = firstNonCertificate(file.content);
+  if (block === undefined) return [];
+  const what = block.hasNegativeSerial
+    ? "a certificate with a negative serial number"
+    : `the block ${quote(block.label)}`;
+  const fault = `has ${what} in line ${block.line}, with which etcd does not start`;
+  return [problemOf("unusable", file.title, fault, "move that block to a different file")];
 }
 
 /**

@@ -55,6 +55,23 @@ export function firstBadBlock(file: Buffer): { line: number; cause: BlockFault }
   return undefined;
 }
 
+/**
+ * Finds the first block that is not a certificate for Go, whatever its label. Unlike Node, Go rejects trailing data, as
+ * in a `TRUSTED CERTIFICATE`, and a negative serial number: https://pkg.go.dev/crypto/x509#ParseCertificate
+ */
+export function firstNonCertificate(
+  file: Buffer,
+): { line: number; label: string; hasNegativeSerial: boolean } | undefined {
+  for (const { offset, label, body } of blocksIn(file)) {
+    const certificate = parseCertificate(body);
+    const hasNegativeSerial = certificate?.serialNumber.startsWith("-") === true;
+    if (certificate?.raw.length === Buffer.byteLength(body, "base64") && !hasNegativeSerial) continue;
+
+    return { line: file.toString("latin1", 0, offset).split("\n").length, label, hasNegativeSerial };
+  }
+  return undefined;
+}
+
 /** Returns the base64 body of each certificate in a PEM file, without line breaks. */
 export function encodedCertificatesIn(file: Buffer): string[] {
   // Not `TRUSTED CERTIFICATE`, with which Red Hat also lists CAs that must not be trusted.

@@ -110,6 +110,11 @@ describe("pki init: changes nothing and reports that", () => {
       `${CA}.crt is not a self-signed CA certificate -> ${RESTORE}`,
     ],
     [
+      "a CA file also has its key",
+      (project) => project.write(`${CA}.crt`, project.read(`${CA}.key`) + project.read(`${CA}.crt`)),
+      `${CA}.crt has the block "PRIVATE KEY" in line 1, with which etcd does not start -> move that block to a different file`,
+    ],
+    [
       "a key is a folder",
       (project) => {
         rmSync(project.path(`${SERVER}.key`));

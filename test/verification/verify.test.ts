@@ -63,7 +63,7 @@ test("verify: mentions an unmeasured disk only if that check is requested, and d
 });
 
 test("verify: checks the disks without the backups, and names each check that could not run", async () => {
-  const summary = async (options: Partial<VerifyOptions>): Promise<string> =>
+  const summary = async (options: Pick<VerifyOptions, "skip" | "backups" | "machines">): Promise<string> =>
     renderTable(await verify({ expectation, ...LONG_TIMEOUT, ...options }), { columns: 1000 });
   const good = { name: "etcd-1", problems: [] };
   const onRamDisk = { ...good, diskProblem: { message: "is on a RAM disk", remedy: "Move it." } };

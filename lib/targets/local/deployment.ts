@@ -14,7 +14,7 @@ import { memberProcesses } from "../../common/process-identity";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
 import { outputsFile, readLocalRecord } from "../../project/local-record";
 import { TRIGGER_VARIABLE } from "../../terraform/deploy-variables";
-import { readPemFile, tlsProblems } from "../../x509/files";
+import { memberCaProblems, readPemFile, tlsProblems } from "../../x509/files";
 import {
   NO_WORK,
   type Deployment,
@@ -199,9 +199,12 @@ function checkSuppliedTlsFiles({ tls, members }: LocalCluster): void {
   if (tls === undefined || tls.pkiFolder !== undefined) return;
   const files = members.flatMap(({ name }) => [tlsFilesOf(tls.client, name), tlsFilesOf(tls.peer, name)]);
   // Without this check, a wrong CA file would be taken for a change of CA, which restarts all members at once.
-  const [problem] = [...files, tls.operator].flatMap(({ caFile, certFile, keyFile }) =>
-    tlsProblems({ ca: readPemFile(caFile), cert: readPemFile(certFile), key: readPemFile(keyFile) }),
-  );
+  const [problem] = [
+    ...files.flatMap(({ caFile }) => memberCaProblems(readPemFile(caFile))),
+    ...[...files, tls.operator].flatMap(({ caFile, certFile, keyFile }) =>
+      tlsProblems({ ca: readPemFile(caFile), cert: readPemFile(certFile), key: readPemFile(keyFile) }),
+    ),
+  ];
   if (problem !== undefined) throw new ExternalError(problem.message, problem);
 }
 

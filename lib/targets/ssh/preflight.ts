@@ -9,7 +9,7 @@ import { counted, DELETE_OLD_DATA, joinAnd } from "../../common/messages";
 import { MAX_INPUT_BYTES } from "../../common/read-input";
 import { backupFolderOf } from "../../rendering/backup-files";
 import { MACHINE } from "../../rendering/machine-layout";
-import { badBlockProblems } from "../../x509/files";
+import { memberCaProblems } from "../../x509/files";
 import { OPEN_CONFIG } from "./config-folder";
 import { conflicts } from "./conflicts";
 import { parseDataDisk } from "./data-disk";
@@ -240,11 +240,13 @@ function* systemProblems(fleet: Fleet, host: Host, facts: Facts): Iterable<Probl
   }
 }
 
-/** Reports blocks in the user's own CA files that etcd cannot read. A member would not trust these CAs. */
+/** Reports the user's own CA files that a member cannot use. A missing file has a problem of its own. */
 function caFileProblems(cluster: SshCluster, host: Host, facts: Facts): Problem[] {
-  return givenCaFiles(cluster, host).flatMap((path, index) =>
-    badBlockProblems({ title: path, path, content: Buffer.from(facts[`ca${index}`] ?? "", "base64") }),
-  );
+  return givenCaFiles(cluster, host).flatMap((path, index) => {
+    const encoded = facts[`ca${index}`];
+    if (encoded === undefined) return [];
+    return memberCaProblems({ title: path, path, content: Buffer.from(encoded, "base64") });
+  });
 }
 
 /** Reports a RAM disk on a new machine. A known machine may need a repair, so there only `verify` reports it. */

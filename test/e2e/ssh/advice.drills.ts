@@ -233,6 +233,11 @@ describe.skipIf(labProblem() !== undefined)("advice over SSH", { timeout: STEP_M
     const refusal = await refuses(lab, ["roll", "--all", "--yes"]);
     expect(refusal).toMatch(/etcd02 +\/etc\/own\/peer-ca.crt has a block .* a byte order mark is before it/);
     await lab.on("etcd02", /perl .*/.exec(refusal)![0]);
+    await lab.on("etcd03", "cd /etc/own; cp -p peer-ca.crt plain; cat peer.key >>peer-ca.crt");
+    expect(await refuses(lab, ["roll", "--all", "--yes"])).toMatch(
+      /etcd03 .*peer-ca.crt has the block ".*PRIVATE KEY"/,
+    );
+    await lab.on("etcd03", "mv /etc/own/plain /etc/own/peer-ca.crt");
     await roll(steps[0]);
     await underLoad(lab, async () => {
       for (const name of THREE) await sendPairs(name, "new");
