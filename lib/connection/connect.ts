@@ -10,7 +10,7 @@ import { deployedOn } from "../targets";
 import type { Tunnels } from "../targets/deployed";
 import { status } from "../verification";
 import { defaultCallTimeoutMs, longestCallTimeoutMs, type ClusterConnection } from "../verification/options";
-import { explainDenied } from "./denied";
+import { explainDenied, type NeededAccess } from "./denied";
 import type { EndpointOptions } from "./endpoint-options";
 import { resolveEndpoints } from "./endpoints";
 import { etcdctlVariables } from "./etcdctl-environment";
@@ -95,7 +95,10 @@ export async function tunnelsIfNeeded(
   return route?.(outputs, { isForced: via !== undefined, connection, signal });
 }
 
-/** Calls `use` with an etcd client for all members of the cluster, and disconnects when `use` has settled. */
+/**
+ * Calls `use` with an etcd client for all members of the cluster, and disconnects when `use` has settled. It is for
+ * commands that need the role root, and explains a denied request accordingly.
+ */
 export function withMembers<T>(
   options: ConnectionOptions,
   signal: AbortSignal,
@@ -110,7 +113,7 @@ export function withMembers<T>(
       try {
         return await use(client, connection, outputs);
       } catch (error) {
-        throw await explainFailure(error, connection, options);
+        throw await explainFailure(error, connection, options, "root");
       }
     }),
   );
@@ -130,6 +133,7 @@ export async function explainFailure(
   error: unknown,
   connection: ClusterConnection,
   options: ConnectionOptions,
+  needs: NeededAccess,
 ): Promise<unknown> {
   if (!(error instanceof EndpointProblem)) return error;
 
@@ -150,7 +154,7 @@ export async function explainFailure(
   }
   // Without `user`, the problem is that the certificate's user does not exist.
   if (error.kind === "permission-denied" || (error.kind === "wrong-password" && user === undefined)) {
-    const { message, remedy } = explainDenied(options, { tls, user: user?.name, expectation });
+    const { message, remedy } = explainDenied(needs, options, { tls, user: user?.name, expectation });
     return restate(error, error.kind, message, { remedy });
   }
   return GUESSED.test(error.kind) ? withDiagnosis(error, connection) : error;

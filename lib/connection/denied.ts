@@ -3,7 +3,7 @@ import { commonNameOf, type TlsOptions } from "../client";
 import { OPERATOR } from "../cluster/pki-layout";
 import { AS_OPERATOR, commandFor } from "../common/advice";
 import { type Diagnostic } from "../common/errors";
-import { quoteForShell } from "../common/messages";
+import { joinAnd, quoteForShell } from "../common/messages";
 import type { ClusterExpectation } from "../verification";
 import type { EndpointOptions } from "./endpoint-options";
 
@@ -14,11 +14,18 @@ interface Client {
   readonly expectation?: ClusterExpectation | undefined;
 }
 
+/** What a command needs from its etcd user: the role root, or only permissions for the keys that it uses. */
+export type NeededAccess = "root" | "keys";
+
 /**
  * Returns the message and remedy to print for etcd's "permission denied" error. The remedy depends on the denied user,
- * and is usually a command that lists the user's permissions.
+ * and on what the command needs.
  */
-export function explainDenied(options: EndpointOptions, { tls, user, expectation }: Client): Diagnostic {
+export function explainDenied(
+  needs: NeededAccess,
+  options: EndpointOptions,
+  { tls, user, expectation }: Client,
+): Diagnostic {
   const name = user?.replace(/:.*/s, "") ?? commonNameOf(tls) ?? "";
   if (name === "") {
     const { message, remedy } = missingLogin(options);
@@ -35,6 +42,20 @@ export function explainDenied(options: EndpointOptions, { tls, user, expectation
     return {
       message: `permission denied for user ${name}, which needs the role root`,
       remedy: ["to grant it, log in as root:", ...commands.map((command) => `  ${command}`)].join("\n  "),
+    };
+  }
+
+  // An application must not get the role root for the sake of one command.
+  if (needs === "root") {
+    const given = (["client", "cert", "key", "user"] as const).filter(
+      (option) => options[option] !== undefined,
+    );
+    const hasOperator = expectation !== undefined && tls !== undefined && given.length > 0;
+    return {
+      message: `permission denied for user ${name}: this command needs the role root`,
+      remedy: hasOperator
+        ? `to run it as the operator, omit ${joinAnd(given.map((option) => `--${option}`))}`
+        : "run it as a user with that role",
     };
   }
 

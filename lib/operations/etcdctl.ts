@@ -8,7 +8,7 @@ import { UsageError } from "../common/errors";
 import { quoteForShell } from "../common/messages";
 import { printNotice } from "../common/print";
 import { parseCallTimeout, tunnelsIfNeeded } from "../connection/connect";
-import { explainDenied } from "../connection/denied";
+import { explainDenied, type NeededAccess } from "../connection/denied";
 import type { DeployedOptions } from "../connection/deployed";
 import type { EndpointOptions, ResolvedEndpoints } from "../connection/endpoint-options";
 import { overTls, resolveEndpoints, splitEndpoints } from "../connection/endpoints";
@@ -88,20 +88,23 @@ async function runOnMembers(args: readonly string[], options: EtcdctlOptions, si
     sockets = tunnels && openSockets(endpoints, tunnels);
     signal.throwIfAborted();
     const connection = { endpoints: sockets?.endpoints ?? endpoints, tls, user: user?.text };
-    return await runCommand([file, ...args], {
+    const exitCode = await runCommand([file, ...args], {
       env: environmentFor(connection, flags, password),
       onErrorOutput: (text) => {
         // The message can arrive in two parts.
         if (!isDenied(errors)) errors = errors.slice(-100) + text;
       },
     });
-  } finally {
+
+    const needs = neededAccess(words);
     // With a token, etcdctl ignores the user.
-    if (isDenied(errors) && !flags.some((flag) => flag.startsWith("--auth-jwt-token"))) {
-      const { message, remedy } = explainDenied(options, { ...route, user: user?.text });
+    const hasToken = flags.some((flag) => flag.startsWith("--auth-jwt-token"));
+    if (exitCode !== 0 && isDenied(errors) && needs !== undefined && !hasToken) {
+      const { message, remedy } = explainDenied(needs, options, { ...route, user: user?.text });
       printNotice(`${message}\n  ${remedy}`);
     }
-
+    return exitCode;
+  } finally {
     sockets?.close();
     await tunnels?.close();
   }
@@ -131,7 +134,25 @@ function variableOf(flag: string): string {
   return `ETCDCTL_${name.replaceAll("-", "_").toUpperCase()}`;
 }
 
-const isDenied = (errors: string): boolean => errors.includes("etcdserver: permission denied");
+/** Whether etcd has denied a request. The maintenance requests of etcd 3.5, such as `defrag`, report it as `auth:`. */
+const isDenied = (errors: string): boolean => /(etcdserver|auth): permission denied/.test(errors);
+
+/**
+ * The subcommands of etcdctl that etcd denies for the lack of the role root. It denies the others because of a key.
+ *
+ * @see `isPermitted` in https://github.com/etcd-io/etcd/tree/v3.7.5/server/etcdserver/api/v3rpc
+ */
+const ROOT_SUBCOMMANDS =
+  "alarm auth compaction defrag downgrade endpoint member move-leader role snapshot user".split(" ");
+
+/** Returns what a denied etcdctl command lacks; undefined if a denied request does not make it fail. */
+function neededAccess([subcommand = "", detail = ""]: readonly string[]): NeededAccess | undefined {
+  // etcdctl accepts the beginning of a word, such as `compact`.
+  const name = ROOT_SUBCOMMANDS.find((full) => full.startsWith(subcommand));
+  if (name === undefined) return "keys";
+  // `endpoint health` reads a key, and counts a denial as a healthy response.
+  return name === "endpoint" && "health".startsWith(detail) ? undefined : "root";
+}
 
 /**
  * Finds or downloads etcdctl or etcdutl for the cluster's etcd release.

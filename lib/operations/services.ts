@@ -27,7 +27,7 @@ export function withRegistry<T>(
     try {
       return await use(registry);
     } catch (error) {
-      throw await explainFailure(error, connection, options);
+      throw await explainFailure(error, connection, options, "keys");
     } finally {
       await registry.close();
     }

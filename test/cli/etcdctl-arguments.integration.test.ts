@@ -126,6 +126,22 @@ test("etcdctl: names the user without permission, and the command that lists the
   expect(unreadable.stderr).not.toContain("for user");
 });
 
+test("etcdctl endpoint health: gives no advice about the denied key that etcdctl reads", async () => {
+  const { code, stderr } = await etcdctl("--user", "app:word", "endpoint", "health");
+  expect(code, stderr).toBe(0);
+  expect(stderr).toContain("etcdserver: permission denied");
+  expect(stderr).not.toContain("for user");
+});
+
+// etcdctl accepts the beginning of a subcommand, such as `compact`.
+test.each(["compact 1", "endpoint hashkv"])("etcdctl %s: says that it needs the role root", async (line) => {
+  const { stderr } = await etcdctl("--user", "app:word", ...line.split(" "));
+  expect(stderr).toMatch(
+    /for user app: this command needs the role root\n +run it as a user with that role\n$/,
+  );
+  expect(await etcdctl(...ROOT, ...line.split(" "))).toMatchObject({ code: 0 });
+});
+
 test("etcdctl: accepts -w=json", async () => {
   expect(JSON.parse((await etcdctl(...ROOT, "member", "list", "-w=json")).stdout)).toHaveProperty("members");
 });

@@ -104,16 +104,16 @@ users with full access: operator and root
       await expect(etcdctlAs(cluster, "my-app", "put", place, "1")).rejects.toThrow(DENIED);
       await expect(etcdctlAs(cluster, "my-app", "get", place, "--prefix")).rejects.toThrow(DENIED);
     }
-    for (const command of [
-      ["grant", "my-app", "--all-keys", "--write"],
-      ["services", "list"],
-    ]) {
-      const denied = await cliAs(cluster, "my-app", ...command);
-      expect(denied).toMatchObject({ code: EXIT.external, stdout: "" });
-      expect(denied.stderr).toMatch(
-        /^error: permission denied for user my-app\n {2}access comes from clients in the definition, or else from the command `grant`; to list the permissions of this user, run: cdktf-etcd etcdctl --endpoints .* user get my-app --detail\n$/,
-      );
-    }
+    expect(await cliAs(cluster, "my-app", "grant", "my-app", "--all-keys", "--write")).toMatchObject({
+      code: EXIT.external,
+      stdout: "",
+      stderr: expect.stringContaining("for user my-app: this command needs the role root\n") as string,
+    });
+    const denied = await cliAs(cluster, "my-app", "services", "list");
+    expect(denied).toMatchObject({ code: EXIT.external, stdout: "" });
+    expect(denied.stderr).toMatch(
+      /^error: permission denied for user my-app\n {2}access comes from clients in the definition, or else from the command `grant`; to list the permissions of this user, run: cdktf-etcd etcdctl --endpoints .* user get my-app --detail\n$/,
+    );
   });
 
   test("lists the permissions of all users", async () => {

@@ -173,6 +173,34 @@ test("etcdctl, services and verify: show the entry that allows a denied request"
   await running.result;
 });
 
+test.each([
+  ["etcdctl", "--client web", "compaction 1"],
+  ["etcdctl", "--client web", "endpoint hashkv"],
+  ["etcdctl", "--client web", "defrag"],
+  ["etcdctl", "--client web", "snapshot save denied.db"],
+  ["etcdctl", "--client web", "user list"],
+  ["grant", `--cert ${FILES}/shop.crt --key ${FILES}/shop.key`, ""],
+])("%s %s %s: advises the operator, and no entry", async (command, login, rest) => {
+  const { stderr } = await project.run(`${command} ${login} ${rest}`.trim().split(" "));
+  const options = login.match(/--\w+/g)!.join(" and ");
+  expect(stderr).toContain(`needs the role root\n  to run it as the operator, omit ${options}\n`);
+  await project.succeeds(...`${command} ${rest}`.trim().split(" "));
+});
+
+test("etcdctl: gives no advice if the command succeeds, or fails for a different reason", async () => {
+  const lock = await project.shell(
+    "$CLI etcdctl --client web lock /web/lock -- sh -c 'echo etcdserver: permission denied >&2'",
+  );
+  expect(lock).toMatchObject({ code: 0, stderr: "etcdserver: permission denied\n" });
+
+  const endpoints = `https://127.0.0.1:${project.firstPort},https://127.0.0.1:${project.firstPort + 1}`;
+  const files = `--cacert ${FILES}/../client-ca.crt --cert ${FILES}/shop.crt --key ${FILES}/shop.key`;
+  const health = await project.shell(
+    `$CLI etcdctl --endpoints ${endpoints} ${files} --command-timeout 2s endpoint health`,
+  );
+  expect(health.stderr).toMatch(/etcdserver: permission denied[^]*unhealthy cluster\n$/);
+});
+
 test("services: warns that declaring a removed client makes its key valid again", async () => {
   delete clients["app"];
   await follow();
