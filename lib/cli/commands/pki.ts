@@ -52,7 +52,7 @@ export function declare(program: CliCommand): void {
     )
     .option(
       "--no-common-name",
-      "for clients of the HTTP gateway, which log in with a password; needs the running cluster",
+      "for clients of the HTTP gateway, which log in with a password; checks the members first",
     )
     .runs((signal, members: string[], options: IssueOptions) => issue(members, options, signal));
 

@@ -91,6 +91,9 @@ async function unconfirmedMembers(cluster: Cluster, options: DefinitionOptions, 
   const settings = openOptions(options, io, TRAITS[cluster.target].stepTimeoutMs);
   const quiet = { ...io, onLine: () => undefined };
   return (await targetOf(cluster)).open("read", settings, quiet, async (deployment) => {
+    // Before a takeover, the preflight would refuse the old etcd. The new members get their gateway certificates.
+    if (deployment.isNew === true) return [];
+
     await deployment.preflight();
     const request = { command: "up", restart: [], dryRun: true, plannedCertificates: [] } as const;
     const { clusterState, machines } = await deployment.survey(request);

@@ -69,6 +69,8 @@ export class SshDeployment implements Deployment {
 
   get isNew(): boolean {
     const { fleet } = this;
+    // A machine that cannot be inspected may have a member.
+    if (unusable(fleet.wanted).length > 0) return false;
     return (
       fleet.record.members.length === 0 && fleet.own.every((host) => fleet.installedOn(host).data === "none")
     );

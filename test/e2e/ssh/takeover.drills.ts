@@ -268,6 +268,7 @@ describe("etcd 3.3.8, installed like the guide's", OPTIONS, () => {
       await lab.define({ tls: undefined, auth: "keep" });
       await lab.shell("rm -r pki");
       await lab.succeeds("pki", "init");
+      await lab.succeeds("pki", "issue", "--client", "patroni", "--no-common-name");
       for (const user of ["root", "operator"]) {
         await old(`user add ${user}:secret`);
         if (user === "root") await old("role add root");
