@@ -175,6 +175,61 @@ test("verify: reports the missing users of members, once authentication is enabl
   expect(await verified()).toMatch(/no member user[^]*cdktf-etcd up/);
 });
 
+/** Like {@link deployed}, but the certificates are not in `pki/`. */
+function deployedWithOwnCertificates(...added: (typeof BOOTING)[]): void {
+  const { clientAuthority, operator } = cluster.secrets!;
+  // The user is the common name, which need not be the member's name.
+  const members = [...cluster.members, ...added].map(({ name, endpoint, peerUrl }) => ({
+    name: `${name}-renamed`,
+    endpoint,
+    peerUrl,
+    address: "127.0.0.1",
+  }));
+  const tls = { caFile: clientAuthority.caFile, certFile: operator.certFile, keyFile: operator.keyFile };
+  define("keep");
+  writeState("aws", { schemaVersion: 2, name: "demo", target: "aws", members, learners: [], tls });
+}
+
+async function fullAccess(...options: string[]) {
+  const { stdout } = await run(["verify --checks full-access --output json", ...options].join(" "));
+  return (JSON.parse(stdout) as VerificationJson).checks.find(({ id }) => id === "full-access")!.results;
+}
+
+test("verify: accepts the user of a member with your own certificates, and with --endpoints", async () => {
+  deployedWithOwnCertificates();
+  await etcdctl("user add etcd-1 --no-password");
+  await etcdctl("user grant-role etcd-1 root");
+  expect(await fullAccess()).toMatchObject([{ outcome: "passed" }]);
+  expect(await fullAccess(...cluster.cliOptions)).toMatchObject([{ outcome: "passed" }]);
+});
+
+test("verify: advises replacing a member's user that has a password, which keeps the backups", async () => {
+  deployedWithOwnCertificates();
+  for (const line of ["user delete etcd-1", "user add etcd-1:secret", "user grant-role etcd-1 root"])
+    await etcdctl(line);
+
+  const [finding] = await fullAccess();
+  expect(finding).toMatchObject({ outcome: "warned", reason: "besides root and operator: etcd-1" });
+  for (const [, line = ""] of finding!.remedy!.matchAll(/`cdktf-etcd etcdctl (user .*?)`/g))
+    await etcdctl(line.replace(" -- ", " "));
+  expect(await fullAccess()).toMatchObject([{ outcome: "passed" }]);
+  expect(await etcdctl("user get etcd-1")).toContain("Roles: root");
+});
+
+test("verify: advises no revocation while the certificate of a member is unknown", async () => {
+  deployedWithOwnCertificates(BOOTING);
+  await etcdctl("user add booting --no-password");
+  await etcdctl("user grant-role booting root");
+  onTestFinished(async () => {
+    await etcdctl("user delete booting");
+  });
+
+  const [finding] = await fullAccess();
+  expect(finding).toMatchObject({ outcome: "warned", reason: "besides root and operator: booting" });
+  expect(finding?.remedy).toMatch(/may belong to booting-renamed.*Verify again/);
+  expect(finding?.remedy).not.toContain("revoke");
+});
+
 test("verify: reports a user with the name of a member, the role root and a password", async () => {
   deployed(BOOTING);
   await etcdctl("user add booting:secret");

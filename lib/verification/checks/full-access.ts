@@ -5,8 +5,11 @@ import { isAuthEnabled, listUsers, readUsers, ROOT, usersWithPassword, type User
 import { commonNameOf, isAboutUser, settle, type MemberClient } from "../../client";
 import { quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
+import { subjectOf } from "../../x509/facts";
+import { isPlainText } from "../addresses";
 import {
   checkTogether,
+  isSilent,
   passed,
   unfinished,
   votingMember,
@@ -90,7 +93,8 @@ async function reviewUsers(
   const trusted = expectation?.hasManagedPki === true ? [...KUBERNETES_USERS, "operator"] : KUBERNETES_USERS;
   // After TLS is turned off, our users remain, but cannot log in, because they have no passwords.
   const former = expectation && !tls ? ["operator", ...expectation.members.map(({ name }) => name)] : [];
-  const present = [...trusted, ...former].filter((name) => users.includes(name));
+  const served = await usersOfServerCertificates(context);
+  const present = [...trusted, ...former, ...served.users].filter((name) => users.includes(name));
   const known = [...memberUsers, ...present.filter((name) => !expected.includes(name))];
   const invalid = await settle(invalidRootUsers(member, known, found));
   if (!invalid.ok) return [unfinished(invalid.problem.message)];
@@ -101,17 +105,58 @@ async function reviewUsers(
 
   const findings: Finding[] = [];
   if (lacking.length > 0) findings.push(missingUsers(lacking));
-  if (others.length > 0) findings.push(unexpectedUsers(others, expected));
+  if (others.length > 0) findings.push(unexpectedUsers(others, expected, served));
   return findings.length > 0 ? findings : [passed(joinAnd(users) || "none")];
 }
 
-function unexpectedUsers(others: readonly FullAccess[], expected: readonly string[]): Finding {
-  const revoke = others.flatMap(({ user, roles }) =>
-    roles.map((role) => `\`${etcdctlCommand("user revoke-role", user, role)}\``),
+/** The users with which members take backups, if `cdktf-etcd pki` has not chosen their names. */
+interface ServerUsers {
+  /** The common names of the server certificates. */
+  readonly users: readonly string[];
+  /** The members whose certificates could not be read. */
+  readonly unread: readonly string[];
+}
+
+async function usersOfServerCertificates({ members, expectation }: CheckContext): Promise<ServerUsers> {
+  const withTls = members.filter(({ endpoint }) => !isPlainText(endpoint.url));
+  if (expectation?.hasManagedPki === true || withTls.length === 0) return { users: [], unread: [] };
+
+  const users: string[] = [];
+  const unread = (expectation?.joining ?? []).map(({ name }) => name);
+  for (const { endpoint, status, handshake } of withTls) {
+    const certificate = isSilent(await status) ? undefined : (await handshake()).chain[0];
+    if (certificate !== undefined) users.push(subjectOf(certificate));
+    else unread.push(endpoint.label);
+  }
+  return { users, unread };
+}
+
+function unexpectedUsers(
+  others: readonly FullAccess[],
+  expected: readonly string[],
+  served: ServerUsers,
+): Finding {
+  const reason = `besides ${joinAnd(expected)}: ${joinAnd(others.map(({ user }) => user))}`;
+  if (served.unread.length > 0) {
+    return warned(
+      reason,
+      `Such a user may belong to ${joinAnd(served.unread)}, for backups. Verify again when all members respond.`,
+    );
+  }
+
+  // A member's user is only listed if it has a password. It has to keep its role, so it is created again.
+  const commands = others.flatMap(({ user, roles }) =>
+    served.users.includes(user) && roles.includes(ROOT)
+      ? [
+          etcdctlCommand("user delete", user),
+          etcdctlCommand("user add --no-password", user),
+          etcdctlCommand("user grant-role", user, ROOT),
+        ]
+      : roles.map((role) => etcdctlCommand("user revoke-role", user, role)),
   );
   return warned(
-    `besides ${joinAnd(expected)}: ${joinAnd(others.map(({ user }) => user))}`,
-    `If this is intended, use ${SKIP}. Otherwise, revoke it: ${joinAnd(revoke)}. ` +
+    reason,
+    `If this is intended, use ${SKIP}. Otherwise, revoke it: ${joinAnd(commands.map((command) => `\`${command}\``))}. ` +
       `Then record that open watches must end: \`${markCommand()}\`. Verify again to see how to end them; if the put fails, restart all members instead.`,
   );
 }
