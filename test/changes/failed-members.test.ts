@@ -41,7 +41,10 @@ async function loseQuorum(): Promise<void> {
 const APPLIED = "Terraform has replaced the instance";
 
 /** Restarts etcd-1 as on AWS. The run ends where Terraform would apply the plan. */
-function replaceFirst({ planned = ["etcd-1"], duringPlan = () => Promise.resolve() } = {}): Promise<void> {
+const replaceFirst = (options?: Parameters<typeof awsMachines>[0]): Promise<void> =>
+  awsMachines(options).start({ kind: "restart", member: "etcd-1", reason: "as requested" }, { timeoutMs: 0 });
+
+function awsMachines({ planned = ["etcd-1"], duringPlan = () => Promise.resolve() } = {}): AwsMachines {
   const { members, expectation } = cluster;
   const wanted = members.map(({ name, peerUrl }) => ({
     name,
@@ -64,12 +67,11 @@ function replaceFirst({ planned = ["etcd-1"], duringPlan = () => Promise.resolve
       apply: () => Promise.reject(new Error(APPLIED)),
     },
   } as unknown as ConstructorParameters<typeof AwsMachines>[1];
-  const machines = new AwsMachines(
+  return new AwsMachines(
     { wanted, learners: [], staying: [], leaving: [], instanceCount: 3 },
     options,
     progress,
   );
-  return machines.start({ kind: "restart", member: "etcd-1", reason: "as requested" }, { timeoutMs: 0 });
 }
 
 /** Like `roll`, this tries again after an election, which a busy machine can cause. */
@@ -90,6 +92,14 @@ test("AwsMachines: replaces no instance while another member is down, even if it
   await expect(replaceFirst()).rejects.toThrow(StateChangedError);
   await loseQuorum();
   await expect(replaceFirst()).rejects.toThrow(StateChangedError);
+});
+
+test("AwsMachines: names the consoles before restore if no member starts", async () => {
+  for (const member of cluster.members) await member.kill();
+  const step = { kind: "start", member: "etcd-1", reason: "it is not running" } as const;
+  await expect(awsMachines().start(step, { timeoutMs: 0 })).rejects.toMatchObject({
+    remedy: expect.stringMatching(/^(to see why, run: aws .*\n){3}no member responds; .*restore/) as string,
+  });
 });
 
 test("defrag: pauses no member while another is down", async () => {

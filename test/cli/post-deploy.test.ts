@@ -46,11 +46,14 @@ test("post-deploy check: fails if no member is reachable, and names turning it o
   expect(stdout).not.toContain("restore");
 });
 
-test("post-deploy check: names restore first if no member responds", async () => {
+test("post-deploy check: starts with the consoles, and then restore, if no member responds", async () => {
   deployed("http://127.0.0.1:1", { tls: false });
   const { code, stdout } = await check();
   expect(code, stdout).toBe(EXIT.unhealthy);
-  expect(stdout).toMatch(/^no member responds; only if all have lost their data, run `cdktf-etcd restore`/);
+  expect(stdout).toMatch(
+    /^To see why a member did not start, run:\n {2}aws ec2 get-console-output .*\nno member responds; only if all have lost their data, run `cdktf-etcd restore`/,
+  );
+  expect(stdout.match(/get-console-output/g)).toHaveLength(1);
 });
 
 test("post-deploy check: fails without the operator's key, and names the file and the roll for auth", async () => {

@@ -37,14 +37,14 @@ export function printVerification(
   if (advice !== undefined && verdictFirst === true) printLine(`${advice}\n`);
 
   const isDown = report.verdict === "unhealthy" && consoleCommands.length === report.endpoints.length;
-  if (format === "table" && isDown) printLine(`${lostDataAdvice()}\n`);
+  // One command per line, so that it can be copied.
+  const consoles = ["To see why a member did not start, run:", ...consoleCommands].join("\n  ");
+  // The report advises starting or replacing each member, which does not bring lost data back.
+  if (format === "table" && isDown) printLine(`${consoles}\n${lostDataAdvice()}\n`);
 
   const notes = notesOn(verification);
   printStyled(printers[format](report, { color, columns, verbose, verdictFirst, notes }));
-  // One command per line, so that it can be copied.
-  if (format === "table" && consoleCommands.length > 0) {
-    printLine(["\nTo see why a member did not start, run:", ...consoleCommands].join("\n  "));
-  }
+  if (format === "table" && !isDown && consoleCommands.length > 0) printLine(`\n${consoles}`);
   if (joining.length > 0) {
     printLine(
       `\nstill joining, and not verified: ${joinAnd(joining.map(({ name }) => name))}\n` +

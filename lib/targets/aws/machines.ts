@@ -307,9 +307,9 @@ export class AwsMachines implements Machines {
     const isDown = this.rows.every(({ problem }) => problem?.kind === "refused");
 
     const lines = [
-      ...(isDown ? [lostDataAdvice()] : []),
       ...(names.some((member) => this.hasTimedOutInTunnel(member)) ? [RUN_AGAIN] : []),
       ...names.map((member) => `to see why, run: ${consoleCommand(this.options.access.outputs, member)}`),
+      ...(isDown ? [lostDataAdvice()] : []),
       WAIT_LONGER,
       "fix the cause or undo the change in the definition, then run the same command again",
     ];
