@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { randomBytes } from "node:crypto";
 import { gunzipSync } from "node:zlib";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { EXIT } from "../../lib/cli/exit-codes";
 import { ClusterClient } from "../../lib/client";
 import { databaseIn } from "../../lib/targets/local/process/member-folder";
 import { BackupProject, LONG_TIMEOUT, optionsAfter } from "../support/backup-project";
@@ -36,6 +37,20 @@ describe("restore: users", { timeout: LONG_MS }, () => {
     await project.run(`restore --dry-run ${optionsAfter("to undo this", output)} ${LONG_TIMEOUT}`, 0, env);
 
     expect(await project.etcdctl("role get shop --user root:new")).toMatch(/\/app\/.*\nKV Write:\n$/);
+  });
+
+  test("turns authentication on in a full database, without advice about open watches", async () => {
+    const full = { members: 1, etcd: { settings: { quotaBackendBytes: "2MiB" } } };
+    const project = await BackupProject.create({ ...full, auth: false });
+    await project.run("up");
+    await project.cli.shell("while head -c 500000 /dev/zero | base64 | $CLI etcdctl put large; do :; done");
+    await project.take();
+
+    await project.cli.define({ ...full, auth: true });
+    const output = await project.run(`restore --yes ${LONG_TIMEOUT}`, EXIT.unhealthy);
+    expect(output).toContain("raised the alarm NOSPACE");
+    expect(output).not.toContain("roll --all");
+    expect(await isEnabled(project)).toBe(true);
   });
 
   test("continues without TLS, even if the backup's administrators have only certificates", async () => {
