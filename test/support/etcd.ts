@@ -170,7 +170,8 @@ async function buildRelease(release: string, folder: string, architecture?: Arch
       await run("go", ["get", "-tool", ...modules], scratch);
       await publishFolder(folder, async (into) => {
         // Omits debug information, like releases, because tests copy these files.
-        await run("go", ["build", "-ldflags=-s -w", "-o", into, "tool"], scratch, { GOARCH: architecture });
+        const flags = ["-gcflags=all=-dwarf=false", "-ldflags=-s -w"];
+        await run("go", ["build", ...flags, "-o", into, "tool"], scratch, { GOARCH: architecture });
         await rename(join(into, "server"), join(into, "etcd"));
       });
     } catch (error) {
@@ -188,7 +189,8 @@ async function run(
   cwd: string,
   variables: NodeJS.ProcessEnv = {},
 ): Promise<void> {
-  const env = { ...process.env, CGO_ENABLED: "0", ...variables };
+  // With fewer garbage collections, the compiler needs less processor time.
+  const env = { ...process.env, CGO_ENABLED: "0", GOGC: "400", ...variables };
   // A build takes two minutes, and many times as long on a busy machine.
   const { failure, stderr } = await runProgram(program, args, { cwd, env, timeoutMs: LIFETIME_MS });
   if (failure !== undefined) throw new Error(`"${[program, ...args].join(" ")}": ${failure}\n${stderr}`);

@@ -12,8 +12,8 @@ import { ALLOWED_WHEN_HEALTHY, callTimeoutMs, FaultSetup } from "./support/setup
 
 /**
  * Injects faults into a cluster with TLS and one without, in parallel. After each fault, the clusters must recover.
- * With the default release, CI tests each fault once, with TLS if possible, and the drills add plain text for the
- * faults that can have both. Other releases are tested with one fault of each kind, except for README.md.
+ * The drills test every fault with the default release. CI and the other releases get one fault of each kind, except
+ * for README.md.
  */
 export function describeMatrix(release: string): void {
   const line = minorVersion(release);
@@ -21,13 +21,11 @@ export function describeMatrix(release: string): void {
   const setups: FaultSetup[] = [];
   let passed = 0;
 
-  const isSplit = release === DEFAULT_RELEASE && !isPageWritten;
-  const ownTransport = areAllRun ? "plain text" : "mTLS";
+  const isComplete = isPageWritten || (areAllRun && release === DEFAULT_RELEASE);
   const selected = Object.entries(families)
     .map(([family, faults]) => {
       const possible = faults.filter(({ lines }) => lines?.includes(line) ?? true);
-      if (isSplit) return [family, possible.filter(isInThisRun)] as const;
-      return [family, isPageWritten ? possible : possible.slice(0, 1)] as const;
+      return [family, isComplete ? possible : possible.slice(0, 1)] as const;
     })
     .filter(([, faults]) => faults.length > 0);
 
@@ -48,7 +46,7 @@ export function describeMatrix(release: string): void {
 
   describe.each(selected)(`verify on etcd ${release}: %s faults`, (_family, faults) => {
     test.each(faults)("$title", async (fault) => {
-      const transport = fault.transport ?? (isSplit ? ownTransport : undefined);
+      const { transport } = fault;
       const used = setups.filter(({ isTls }) => transport === undefined || (transport === "mTLS") === isTls);
       const results = await Promise.allSettled(used.map((setup) => testFault(fault, setup, record)));
       const failures = results.flatMap((result, index) =>
@@ -58,10 +56,6 @@ export function describeMatrix(release: string): void {
       passed += 1;
     });
   });
-}
-
-function isInThisRun(fault: Fault): boolean {
-  return !areAllRun || fault.transport === undefined;
 }
 
 async function testFault(fault: Fault, setup: FaultSetup, record: FaultRecord): Promise<void> {
