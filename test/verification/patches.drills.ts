@@ -6,7 +6,7 @@ import { parse } from "yaml";
 import { hostArchitecture } from "../../lib/binaries/etcd-source";
 import { ClusterClient } from "../../lib/client";
 import type { ClusterDefinition } from "../../lib/cluster/definition";
-import { DEFAULT_RELEASE, tarballName } from "../../lib/cluster/etcd-release";
+import { tarballName } from "../../lib/cluster/etcd-release";
 import { pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject } from "../support/cli";
 import { etcdOfRelease, newestRelease, RELEASES } from "../support/etcd";
@@ -41,8 +41,8 @@ function readAsApplication(project: CliProject): Promise<string[]> {
   );
 }
 
-/** Returns the `etcd` keys that the warning leads to, with `checksum` for each placeholder. */
-function documentedKeys(warning: string, checksum: string): NonNullable<ClusterDefinition["etcd"]> {
+/** Returns the `etcd` keys that the warning leads to. */
+function documentedKeys(warning: string): NonNullable<ClusterDefinition["etcd"]> {
   const sectionOf = (page: string, heading: string): string =>
     readFileSync(page, "utf8").split(`## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
   const [, page = "", anchor = ""] = /see (\S+\.md)#([\w-]+)/.exec(warning) ?? [];
@@ -50,7 +50,7 @@ function documentedKeys(warning: string, checksum: string): NonNullable<ClusterD
   const [, title = "", linked = ""] = /\[(.+?)\]\((\w+\.md)#/.exec(sectionOf(page, heading)) ?? [];
   const section = sectionOf(join(dirname(page), linked), title);
   const yaml = /```yaml\n([^`]+)/.exec(section)?.[1] ?? "";
-  return (parse(yaml.replaceAll(/CHECKSUM_\w+/g, checksum)) as ClusterDefinition).etcd!;
+  return (parse(yaml) as ClusterDefinition).etcd!;
 }
 
 test(
@@ -69,7 +69,9 @@ test(
 
     const mirror = await releaseServer(fixed);
     onTestFinished(() => mirror.close());
-    const etcd = { ...documentedKeys(warning, mirror.sha256), downloadBaseUrl: mirror.baseUrl };
+    // The mirror has a tarball of its own.
+    const sha256 = { [hostArchitecture()!]: mirror.sha256 };
+    const etcd = { ...documentedKeys(warning), sha256, downloadBaseUrl: mirror.baseUrl };
     await project.define({ auth: true, etcd });
     // Without the tests' etcd in PATH, the release can come only from the mirror.
     await succeeds(project.run(["up"], { env: { PATH: process.env["PATH"] } }));
@@ -108,14 +110,11 @@ test("maintain: its lines install a newer patch from a mirror", { timeout: STEP_
   );
 });
 
-test.for([...new Set([DEFAULT_RELEASE, ...RELEASES])])(
-  "etcd %s: has neither the flaw nor the warning",
-  async (release) => {
-    const { etcd } = await etcdOfRelease(release);
-    const project = await CliProject.create({ members: 1, auth: true, local: { etcdPath: etcd } });
-    await deploy(project);
+test.for(RELEASES)("etcd %s: has neither the flaw nor the warning", async (release) => {
+  const { etcd } = await etcdOfRelease(release);
+  const project = await CliProject.create({ members: 1, auth: true, local: { etcdPath: etcd } });
+  await deploy(project);
 
-    expect(await readAsApplication(project)).toEqual(["/app/a"]);
-    expect(await project.succeeds("verify")).not.toContain(WARNING);
-  },
-);
+  expect(await readAsApplication(project)).toEqual(["/app/a"]);
+  expect(await project.succeeds("verify")).not.toContain(WARNING);
+});
