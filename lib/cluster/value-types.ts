@@ -192,8 +192,8 @@ function quantity(
 ) {
   return ({ min = 0, max }: Range = {}): z.ZodType<number, string | number> => {
     const parseInRange = (input: string | number): Parsed<number> => {
-      // In many countries, 60.000ms is a minute.
-      if (/\.\d\d0(?!\d)/.test(String(input))) {
+      // In many countries, 60.000ms is a minute. No thousands separator follows a lone 0.
+      if (/(?<!(?<!\d)0)\.\d\d0(?!\d)/.test(String(input))) {
         return refuse("is ambiguous", input, "remove the thousands separator, or the zeros after the point");
       }
       const parsed = parse(input);
