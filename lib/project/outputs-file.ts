@@ -111,9 +111,13 @@ function withUniqueNames(found: readonly FoundCluster[]): ReadonlyMap<string, ob
   // A stack can repeat the output under another name.
   const different = [...new Map(found.map((cluster) => [JSON.stringify(cluster.value), cluster])).values()];
   const nameOf = ({ value }: FoundCluster): string => String((value as { name?: unknown }).name);
+
+  const counts = new Map<string, number>();
+  for (const name of different.map(nameOf)) counts.set(name, (counts.get(name) ?? 0) + 1);
+
   return new Map(
     different.map((cluster) => {
-      const isUnique = different.filter((other) => nameOf(other) === nameOf(cluster)).length === 1;
+      const isUnique = counts.get(nameOf(cluster)) === 1;
       return [isUnique ? nameOf(cluster) : cluster.path.join("."), cluster.value];
     }),
   );

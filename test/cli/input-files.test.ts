@@ -32,6 +32,15 @@ async function run(command: string, input?: string | Buffer) {
   return result;
 }
 
+test("--outputs-file: selects one of 44,000 clusters", async () => {
+  // Only stubs fit into the 2 MiB that a file can have.
+  const stubs = Array.from({ length: 44_000 }, (_, name) => ({ schemaVersion: 2, name, members: [] }));
+  const members = [{ name: "a", endpoint: "http://h:1", peerUrl: "http://h:2", address: "h" }];
+  const last = { schemaVersion: 2, name: "last", target: "local", members, learners: [] };
+  const { stdout, stderr } = await run("connect --outputs-file last=input", JSON.stringify([...stubs, last]));
+  expect(stdout, stderr).toContain("http://h:1");
+});
+
 describe.each(Object.entries(READERS))("%s", (_, command) => {
   test.each([
     ["UTF-16", Buffer.from(`${BOM}secret\r\n`, "utf16le")],
