@@ -16,6 +16,28 @@ export function parseJson(text: string, origin: string, remedy: string): unknown
 /** Parses JSON, or returns undefined if `text` is not JSON. */
 export const tryParseJson = (text: string): unknown => tryOrUndefined<unknown>(() => JSON.parse(text));
 
+/** Matches the strings and numbers of valid JSON. Strings are matched so that the digits in them are skipped. */
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+
+/** Whether a token of JSON is a number that overflows in JavaScript, or an integer whose digits would change. */
+function isTooLarge(token: string): boolean {
+  if (token.startsWith('"')) return false;
+  const number = Number(token);
+  return /^-?\d{16,}$/.test(token) ? String(number) !== token : !Number.isFinite(number);
+}
+
+/** Returns the numbers in valid JSON that are too large for JavaScript, such as most 64-bit IDs. */
+export const tooLargeNumbers = (json: string): string[] =>
+  json.match(STRING_OR_NUMBER)?.filter(isTooLarge) ?? [];
+
+/** Like {@link tryParseJson}, but numbers that are too large for JavaScript become strings with the same digits. */
+export function tryParseKeepingDigits(text: string): unknown {
+  const json = tryParseJson(text);
+  if (json === undefined || tooLargeNumbers(text).length === 0) return json;
+  // A reviver cannot see the digits before Node 21.
+  return JSON.parse(text.replace(STRING_OR_NUMBER, (token) => (isTooLarge(token) ? `"${token}"` : token)));
+}
+
 /** Whether parsed JSON has more levels of objects and arrays than this. Code that walks it could overflow the stack. */
 export function isDeeperThan(levels: number, value: unknown): boolean {
   if (typeof value !== "object" || value === null) return false;

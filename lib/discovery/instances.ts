@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { prefixRange, type KeyRange, type KeyValue, type WatchEvent } from "../client";
-import { isDeeperThan, tryParseJson } from "../common/parse-json";
+import { isDeeperThan, tryParseKeepingDigits } from "../common/parse-json";
 import { checkName, type Layout } from "./layouts";
 
 /** Selects the services to discover: one by its name, or all with `{ all: true }`. */
@@ -13,7 +13,10 @@ export interface ServiceInstance {
   readonly instance: string;
   /** Address at which clients reach the service instance, in any format, e.g. `http://10.0.3.7:8080`. */
   readonly endpoint: string;
-  /** Custom data published with the service instance, or `{}`. Other programs can write any JSON here. */
+  /**
+   * Custom data published with the service instance, or `{}`. Other programs can write any JSON here. A number that is
+   * too large for JavaScript, such as a 64-bit ID, becomes a string with the same digits.
+   */
   readonly metadata: Readonly<Record<string, unknown>>;
   readonly key: string;
   readonly createRevision: bigint;
@@ -150,7 +153,7 @@ export class InstanceTable {
       return invalid(`the key is not ${prefix}SERVICE/INSTANCE`);
     }
 
-    const fields = tryParseJson(value.toString()) as Record<string, unknown> | null | undefined;
+    const fields = tryParseKeepingDigits(value.toString()) as Record<string, unknown> | null | undefined;
     if (fields === undefined) return invalid("the value is not JSON");
 
     const endpoint = fields?.[endpointField];

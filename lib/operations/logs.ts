@@ -5,6 +5,7 @@ import { parseTime } from "../backups/select";
 import { parseDays } from "../cluster/units";
 import { ExternalError, UsageError } from "../common/errors";
 import { oneLine, quote } from "../common/messages";
+import { tryParseKeepingDigits } from "../common/parse-json";
 import { loadCluster, type DefinitionOptions } from "../project/definition-file";
 import { targetOf } from "../targets";
 
@@ -98,7 +99,8 @@ function formatLine(raw: string): Line {
   const journalMs = Number(seconds) * 1000;
 
   try {
-    const { ts, level, msg, caller: _, ...fields } = JSON.parse(text) as Record<string, unknown>;
+    const json = (tryParseKeepingDigits(text) ?? {}) as Record<string, unknown>;
+    const { ts, level, msg, caller: _, ...fields } = json;
     if (typeof level === "string" && typeof msg === "string") {
       const time = new Date(typeof ts === "number" ? ts * 1000 : String(ts));
       const pairs = Object.entries(fields).map(([key, value]) => `${key}=${formatValue(value)}`);
@@ -106,7 +108,7 @@ function formatLine(raw: string): Line {
       return { timeMs: time.getTime(), text: oneLine(parts.join("  ")) };
     }
   } catch {
-    // The line is not JSON, or its time is invalid.
+    // The time is invalid, or a value is nested too deeply to print.
   }
 
   if (seconds !== undefined) {

@@ -48,6 +48,11 @@ test("logs: names the member in each line, keeps other lines, and warns about a 
   expect(code).toBe(EXIT.ok);
 });
 
+test("logs: keeps the digits of a 64-bit ID", async () => {
+  withLogs([entry(1, "revoked").replace("}", ',"lease-id":7587869753155676165}')]);
+  expect((await cli("logs", "etcd-0")).stdout).toContain("lease-id=7587869753155676165\n");
+});
+
 test("logs: prints the last 100 lines, or all since a time, including those of the renamed file", async () => {
   const file = withLogs(Array.from({ length: 150 }, (_, index) => entry(5, `läuft ${index}`)));
   writeFileSync(`${file}.1`, `${entry(1, "too old")}\n${entry(3, "renamed")}\n`);

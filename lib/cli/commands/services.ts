@@ -3,6 +3,7 @@ import { entryAdvice, readWrite } from "../../access/client-advice";
 import { untilAborted } from "../../client";
 import { allOf, ExternalError, UsageError } from "../../common/errors";
 import { oneLine, reasonOf } from "../../common/messages";
+import { tooLargeNumbers } from "../../common/parse-json";
 import { printLine, printNotice } from "../../common/print";
 import type { ConnectionOptions } from "../../connection/connect";
 import { selectedDefinition } from "../../connection/endpoints";
@@ -217,17 +218,26 @@ function parseMetadata(given: readonly string[]): object {
 
 /** Parses one value of `--metadata` into key-value pairs, or returns an error message. */
 function parseEntries(text: string): readonly (readonly [string, unknown])[] | string {
-  if (text.trimStart().startsWith("{")) {
-    try {
-      return Object.entries(JSON.parse(text) as object);
-    } catch (error) {
-      return `--metadata ${JSON.stringify(text)} is not JSON: ${reasonOf(error)}`;
-    }
-  }
+  if (text.trimStart().startsWith("{")) return parseObject(text);
+
   const equals = text.indexOf("=");
   return equals > 0
     ? [[text.slice(0, equals), text.slice(equals + 1)]]
     : `--metadata must be KEY=VALUE or a JSON object, got ${JSON.stringify(text)}`;
+}
+
+/** Parses a JSON object of `--metadata` into key-value pairs, or returns an error message. */
+function parseObject(text: string): [string, unknown][] | string {
+  let json: object;
+  try {
+    json = JSON.parse(text) as object;
+  } catch (error) {
+    return `--metadata ${JSON.stringify(text)} is not JSON: ${reasonOf(error)}`;
+  }
+
+  const [number] = tooLargeNumbers(text);
+  if (number === undefined) return Object.entries(json);
+  return `the number ${number} in --metadata is too large to store exactly; write it as a string: "${number}"`;
 }
 
 async function untilInterrupted(registration: Registration, signal: AbortSignal): Promise<ExitCode> {

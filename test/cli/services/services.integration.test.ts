@@ -107,6 +107,17 @@ describe("services register", { timeout: SLOW_MS }, () => {
     expect(await keys("login")).toEqual([]);
   });
 
+  test("refuses a number that it would change, and stores it in quotes", async () => {
+    const list = [process.execPath, ...CLI, ...services("list", "id")];
+    const register = (metadata: string) =>
+      run("register", "id", "--endpoint", "a:1", "--metadata", metadata, "--", ...list);
+
+    const refused = await register('{"id":12345678901234567890}');
+    expect(refused.code).toBe(2);
+    const [, quoted] = /write it as a string: (.*)/.exec(refused.stderr) ?? [];
+    expect((await register(`{"id":${quoted}}`)).stdout).toContain('{"id":"12345678901234567890"}');
+  });
+
   test("exits with 4 when another process registers the same name", async () => {
     const words = ["twice", "--instance", "a", "--endpoint", "x", "--ttl", "5s"];
     const first = start("register", ...words);
@@ -186,6 +197,13 @@ test("services list: reports metadata that is too deeply nested to print", async
   await etcd.etcdctl(["put", "/micro/deep/a", `{"endpoint":"a:1","metadata":{"a":${nested}}}`]);
   const stderr = "warning: invalid /micro/deep/a: the metadata has more than 100 levels\n";
   expect(await run("list", "deep")).toMatchObject({ code: 0, stderr });
+});
+
+test("services list: prints a number that JavaScript would change as a string", async () => {
+  const others = '"text":"\\"12345678901234567890","exact":100000000000000000000,"share":0.25';
+  const value = `{"endpoint":"a:1","metadata":{"ids":[-9007199254740993,1e999],${others}}}`;
+  await etcd.etcdctl(["put", "/micro/large/a", value]);
+  expect((await run("list", "large")).stdout).toContain(`{"ids":["-9007199254740993","1e999"],${others}}`);
 });
 
 describe("services watch", { timeout: SLOW_MS }, () => {
