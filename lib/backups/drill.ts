@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
@@ -8,6 +7,7 @@ import { withTimeout } from "../client";
 import { compareReleases, minorVersion } from "../cluster/etcd-release";
 import { ExternalError } from "../common/errors";
 import { pause } from "../common/poll";
+import { signalGroup, spawnWithWatchdog } from "../common/watchdog";
 import {
   createDataDir,
   DamagedSnapshotError,
@@ -94,13 +94,12 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
     });
   }
 
-  const etcd = spawn(tools.etcd, [...MEMBER_FLAGS, ...SERVER_FLAGS], {
+  const etcd = spawnWithWatchdog([tools.etcd, ...MEMBER_FLAGS, ...SERVER_FLAGS], {
     cwd: folder,
     // ETCD_* variables of the shell would change the settings.
     env: { PATH: process.env["PATH"] },
-    stdio: ["ignore", "ignore", "pipe"],
   });
-  const log = text(etcd.stderr);
+  const log = text(etcd.stderr!);
   await once(etcd, "spawn");
 
   const stop = withTimeout(signal, TOOL_TIMEOUT_MS);
@@ -116,7 +115,7 @@ async function metricsAfterStart(label: string, { tools, folder, signal }: Works
     }
   } finally {
     closeSync(descriptor);
-    etcd.kill("SIGKILL");
+    signalGroup(etcd, "SIGKILL");
     await log;
   }
 

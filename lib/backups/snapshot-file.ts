@@ -1,6 +1,6 @@
 /** Checks, unpacks and compresses snapshots on this machine. Only their owner can read the files. */
-import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
-import { appendFile, mkdir, mkdtemp, rename, stat } from "node:fs/promises";
+import { createWriteStream, mkdtempSync } from "node:fs";
+import { appendFile, mkdir, rename, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { PassThrough } from "node:stream";
@@ -16,6 +16,7 @@ import type { StepProgress } from "../common/heartbeat";
 import { DELETE_OLD_DATA, explainSystemError, humanizeBytes, reasonOf } from "../common/messages";
 import { runProgram, type ProgramResult } from "../common/run-program";
 import { sideBySide } from "../common/side-by-side";
+import { createWatchedFolder, type WatchedFolder } from "../common/watchdog";
 import type { Authentication } from "./auth-buckets";
 import {
   firstBytes,
@@ -70,19 +71,24 @@ export class DamagedSnapshotError extends ExternalError {
   }
 }
 
-export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>): Promise<T> {
-  const folder = await mkdtemp(join(tmpdir(), "etcd-backup-")).catch((cause: unknown) => {
+function createTemporaryFolder(): WatchedFolder {
+  try {
+    return createWatchedFolder(join(tmpdir(), "etcd-backup-"));
+  } catch (cause) {
     throw new ExternalError(`cannot create a temporary folder in ${tmpdir()}: ${reasonOf(cause)}`, {
       remedy: "set TMPDIR to a writable folder",
       cause,
     });
-  });
+  }
+}
 
-  const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+/** Calls `use` with a private folder, which is removed afterwards, even if this process is killed. */
+export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>): Promise<T> {
+  const { path, remove } = createTemporaryFolder();
   // A second Ctrl-C exits at once.
   process.once("exit", remove);
   try {
-    return await use(folder);
+    return await use(path);
   } catch (error) {
     throw explainFileError("cannot process the backup", error);
   } finally {

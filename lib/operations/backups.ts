@@ -1,5 +1,5 @@
 /** The command `backup`, and the access to the backups that `restore` shares with it. */
-import { existsSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, renameSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { backupName, type Backup, type BackupStore } from "../backups/backup";
 import { checksumState } from "../backups/checksum";
@@ -16,6 +16,7 @@ import { withHeartbeat, type StepProgress } from "../common/heartbeat";
 import { counted, explainSystemError, joinAnd } from "../common/messages";
 import { flushLargeFile } from "../common/replace-file";
 import { humanizeDuration } from "../common/time";
+import { createWatchedFolder, type WatchedFolder } from "../common/watchdog";
 import { withMembers, type ConnectionOptions } from "../connection/connect";
 import { explicitDefinition, loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
@@ -191,10 +192,10 @@ export async function getBackup(options: BackupOptions & { readonly to: string }
       throw new UsageError(`${file} already exists`, { remedy: "choose a different path with --to" });
     }
 
-    let folder: string | undefined;
+    let folder: WatchedFolder | undefined;
     try {
-      folder = mkdtempSync(join(dirname(file), ".backup-"));
-      const part = join(folder, "part");
+      folder = createWatchedFolder(join(dirname(file), ".backup-"));
+      const part = join(folder.path, "part");
       await withHeartbeat(io, async ({ onStep }) => {
         onStep?.(`downloading ${backupName(backup)}`);
         await store.download(backup, part);
@@ -208,7 +209,7 @@ export async function getBackup(options: BackupOptions & { readonly to: string }
     } catch (error) {
       throw explainSystemError(`cannot write ${file}`, error);
     } finally {
-      if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
+      folder?.remove();
     }
   });
 }

@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import {
   constants,
   createReadStream,
@@ -29,6 +28,7 @@ import { DELETE_RECORD, parseRestore } from "../../backups/restore-schema";
 import { parseJson } from "../../common/parse-json";
 import { makePrivateFolder } from "../../common/private-folder";
 import { flushLargeFile, flushToDisk, replaceFile } from "../../common/replace-file";
+import { createWatchedFolder } from "../../common/watchdog";
 import { backupsDirOf } from "../../project/folders";
 import { hasNoData } from "./no-data";
 
@@ -62,14 +62,15 @@ export class LocalBackupStore implements BackupStore {
     makePrivateFolder(this.location);
 
     const id = join(this.location, backupName(facts));
-    const part = `${id}.${randomBytes(6).toString("hex")}.part`;
+    const folder = createWatchedFolder(join(this.location, ".backup-"));
+    const part = join(folder.path, "part");
     try {
       await copy(file, part);
       await flushLargeFile(part);
       renameSync(part, id);
       flushToDisk(this.location);
     } finally {
-      rmSync(part, { force: true });
+      folder.remove();
     }
     return { ...facts, id, sizeBytes: statSync(id).size };
   }

@@ -1,6 +1,7 @@
-import { spawn, type ChildProcess, type StdioOptions } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
+import { signalGroup, spawnWithWatchdog } from "../../../common/watchdog";
 import { cannotStart, connectionRefused, failureIn, timedOut, type SsmFailure } from "./failure";
 
 /** The two ends of an AWS Session Manager tunnel: a local port, and a port on an EC2 instance. */
@@ -50,7 +51,7 @@ export class SsmTunnel {
     this.child = spawnWithWatchdog(
       ["aws", "ssm", "start-session", "--region", region, ...session, "--parameters", ports],
       // With `cli_auto_prompt = on` in the user's configuration, the CLI would wait for input.
-      { ...process.env, AWS_CLI_AUTO_PROMPT: "off" },
+      { env: { ...process.env, AWS_CLI_AUTO_PROMPT: "off" } },
     );
 
     for (const stream of [this.child.stdout, this.child.stderr]) {
@@ -94,14 +95,14 @@ export class SsmTunnel {
 
   /** Closes the tunnel with SIGINT, so that its session ends cleanly. Kills its processes if they do not exit. */
   async end(): Promise<void> {
-    this.signal("SIGINT");
+    signalGroup(this.child, "SIGINT");
     await Promise.race([this.ended, sleep(END_MS, undefined, { ref: false })]);
     this.kill();
   }
 
   /** Kills the tunnel's AWS CLI and Session Manager plugin with SIGKILL. */
   kill(): void {
-    this.signal("SIGKILL");
+    signalGroup(this.child, "SIGKILL");
   }
 
   private read(text: string): void {
@@ -115,41 +116,10 @@ export class SsmTunnel {
     this.failed ??= failure;
     this.settle();
   }
-
-  private signal(signal: NodeJS.Signals): void {
-    if (this.child.pid === undefined) return;
-    try {
-      // The whole process group gets the signal, because the Session Manager plugin would outlive the AWS CLI.
-      process.kill(-this.child.pid, signal);
-    } catch {
-      // All processes of the group have exited.
-    }
-  }
 }
-
-/** Seconds to wait between SIGINT and SIGKILL when stopping an orphaned Session Manager tunnel. */
-const GRACE_S = 3;
-
-// A background subshell waits until the pipe from Node.js (descriptor 3) closes, and then sends SIGINT and SIGKILL. The
-// subshell survives its own SIGINT, because background jobs ignore that signal.
-/** Shell script that runs a command, and stops the command's process group when this Node.js process dies. */
-const WATCHDOG_SCRIPT = `
-(read -r _; kill -INT 0; sleep ${GRACE_S}; kill -KILL 0) <&3 >/dev/null 2>&1 &
-exec "$@" 3<&-
-`;
 
 /**
  * Maps the exit codes of a shell that cannot start a program to the equivalent Node.js error codes:
  * https://pubs.opengroup.org/onlinepubs/9699919799/utilities/V3_chap02.html#tag_18_08_02
  */
 const NOT_STARTED: Readonly<Record<number, string>> = { 126: "EACCES", 127: "ENOENT" };
-
-/**
- * Starts a program in a new process group, with a watchdog shell that stops the group if this Node.js process dies. The
- * watchdog outlives the program, so the caller must kill the group (`-child.pid`) when the program exits.
- */
-function spawnWithWatchdog(command: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
-  // Standard input stays open, because the program may exit when it is closed.
-  const stdio: StdioOptions = ["pipe", "pipe", "pipe", "pipe"];
-  return spawn("/bin/sh", ["-c", WATCHDOG_SCRIPT, "sh", ...command], { detached: true, stdio, env });
-}
