@@ -10,6 +10,7 @@ import { NetworkNamespace } from "../support/network/network-namespace";
 import { succeeds } from "../support/succeeds";
 import { temporaryFolder } from "../support/temporary-folder";
 import { LONG_MS } from "../support/timeouts";
+import { newRepository } from "./support/repository";
 
 function commandsUpToSynth(printed: string): string {
   const commands: string[] = printed.match(/(?<=^ {2}).+/gm) ?? [];
@@ -52,14 +53,6 @@ describe.each([10, 11])("npm %i", { timeout: 2 * LONG_MS }, (major) => {
     const namespace = await NetworkNamespace.create();
     onTestFinished(() => namespace.remove());
     await expectCtrlCKeepsState(new CdktfTerminal(clone, namespace));
-  }
-
-  /** Commits the files of this checkout, including uncommitted changes, to a new repository. */
-  async function newRepository(): Promise<string> {
-    const repository = newFolder();
-    await run(".", `git ls-files -z -co --exclude-standard | xargs -0 cp --parents -t '${repository}'`);
-    await run(repository, "git init -q; git add .; git -c user.name=test -c user.email=test commit -qm test");
-    return repository;
   }
 
   test("a clone of this repository: `npm ci` does not build, but `npm pack` does", async () => {
