@@ -10,7 +10,13 @@ import { votersOf } from "./cluster-state";
 import { downtimeError } from "./guards";
 import { untilHealthy, type WaitOptions } from "./health";
 import { handOver, moveLeader, type Handover } from "./leadership";
-import { requireShortPause, requireSmallDatabases, shortestLeaseSeconds, type Pause } from "./lease-risk";
+import {
+  earlierPause,
+  requireShortPause,
+  requireSmallDatabases,
+  shortestLeaseSeconds,
+  type Pause,
+} from "./lease-risk";
 
 export interface DefragmentedMember {
   readonly name: string;
@@ -85,10 +91,15 @@ export async function defragment(
   }
 
   const names = new Map(listed.map(({ id, name }) => [id, name]));
+  const named = leaderLast.map(({ member, status }) => ({
+    member,
+    name: names.get(status.memberId) ?? member.endpoint.url,
+  }));
+  let lastPause = Number.isFinite(ttlSeconds) ? await earlierPause(named, connection) : undefined;
+
   const results: DefragmentedMember[] = [];
   /** The endpoint at which each member answered, by member ID. Several endpoints can lead to the same member. */
   const reached = new Map<string, string>();
-  let lastPause: Pause | undefined;
   for (const { member } of leaderLast) {
     const before = await getStatus(member);
     if (reached.has(before.memberId)) continue;

@@ -1,14 +1,17 @@
 /** A member that is being defragmented does not pass on its clients' renewals, so their leases can expire. */
-import type { MemberClient } from "../client";
+import { settle, type MemberClient } from "../client";
 import type { MemberStatus } from "../client/member-status";
 import { UsageError } from "../common/errors";
 import { humanizeBytes } from "../common/messages";
 import { humanizeDuration } from "../common/time";
+import { defaultCallTimeoutMs, type ClusterConnection } from "../verification/options";
+import { memberMetrics } from "../verification/probes/metrics";
 
 /** The shortest safe TTL, as a multiple of a pause: doubled as a margin, it must fit into two thirds of the TTL. */
 const SAFE_TTL_FACTOR = 3;
 /** The pause to expect for each GB in use, until one has been measured. */
 const EXPECTED_SECONDS_PER_GB = 10;
+const PAUSE_METRIC = "etcd_disk_backend_defrag_duration_seconds";
 /** How many leases are read at once. */
 const BATCH_SIZE = 200;
 /** etcd sorts all leases for the list, and the requests of a batch wait for each other. */
@@ -55,6 +58,24 @@ export function requireShortPause({ name, durationMs }: Pause, next: string, ttl
   throw new LeaseRiskError(
     `stopped before ${next}: ${name} paused for ${humanizeDuration(durationMs)}, so a lease of ${ttlSeconds} s could expire, which would delete its keys`,
   );
+}
+
+/**
+ * Returns the longest of the members' average pauses since their start, so that a repeated command does not get past
+ * {@link requireShortPause} one member at a time. Undefined if no member's metrics show a defragmentation.
+ */
+export async function earlierPause(
+  members: readonly { readonly member: MemberClient; readonly name: string }[],
+  { tls }: ClusterConnection,
+): Promise<Pause | undefined> {
+  const pauses = members.map(async ({ member, name }): Promise<Pause[]> => {
+    const metrics = await settle(
+      memberMetrics(member.endpoint, { tls, callTimeoutMs: defaultCallTimeoutMs }),
+    );
+    const seconds = metrics.ok ? metrics.value.average(PAUSE_METRIC) : undefined;
+    return seconds === undefined ? [] : [{ name, durationMs: 1000 * seconds }];
+  });
+  return (await Promise.all(pauses)).flat().toSorted((a, b) => b.durationMs - a.durationMs)[0];
 }
 
 const outlasts = (ttlSeconds: number, pauseSeconds: number): boolean =>

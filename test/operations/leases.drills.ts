@@ -1,13 +1,25 @@
 /** `maintain` and `defrag` with leases that could expire while a member is defragmented. */
+import { watch } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { prefixRange } from "../../lib/client";
 import { getStatus } from "../../lib/client/member-status";
+import { CliProject } from "../support/cli";
 import { defaultEtcd, etcdOfRelease, RELEASES } from "../support/etcd";
 import { cli, inEmptyFolder } from "../support/in-process";
 import { GrpcProxy } from "../support/network/grpc-proxy";
 import { RawCluster } from "../support/raw-cluster";
 import { LONG_MS, WAIT } from "../support/timeouts";
-import { commandsIn, connectTo, fragment, grant, holdKey, localCluster, RISK } from "./support/leases";
+import {
+  commandsIn,
+  connectTo,
+  connectToProject,
+  fragment,
+  grant,
+  holdKey,
+  localCluster,
+  RISK,
+} from "./support/leases";
 
 const LONG = { timeout: LONG_MS };
 
@@ -101,5 +113,47 @@ test(
 
     const allowed = await withLongPause("--allow-downtime");
     expect(allowed.stdout.match(/ → /g), allowed.stderr).toHaveLength(3);
+  },
+);
+
+test(
+  "defrag: a repeated command does not get past a long pause, until that member restarts",
+  LONG,
+  async () => {
+    const project = await CliProject.create();
+    await project.succeeds("up");
+    const { member, env } = connectToProject(project, 0);
+    await fragment(member, 30, 60);
+    const watchers = Object.keys(project.running()).map((name) =>
+      watch(join(project.memberFolder(name).dataDir, "member/snap"), (_, file) => {
+        if (file?.startsWith("db.tmp")) freeze(name);
+      }),
+    );
+    let slow: string | undefined;
+    function freeze(name: string): void {
+      slow = name;
+      process.kill(project.pid(name), "SIGSTOP");
+      for (const watcher of watchers) watcher.close();
+    }
+
+    // The first member that copies its database is frozen until a lease has expired.
+    const first = project.start(["defrag"]);
+    await vi.waitUntil(() => slow, WAIT);
+    const other = connectToProject(project, slow === "etcd-0" ? 1 : 0).member;
+    const ID = await grant(other, 3);
+    const ttl = async () =>
+      (await other.call(({ leaseClient }, call) => leaseClient.leaseTimeToLive({ ID }, call))).TTL;
+    await expect.poll(ttl, WAIT).toBe("-1");
+    process.kill(project.pid(slow!), "SIGCONT");
+    await first.result;
+
+    await fragment(member, 30, 0);
+    await holdKey(member, project.etcd.etcdctl, env);
+    const refused = await project.run(["defrag"]);
+    expect(refused.stderr).toContain(`${slow} paused for`);
+    expect(refused.stdout).not.toContain(" → ");
+
+    await project.succeeds("roll", "--all");
+    expect((await project.run(["defrag"])).stdout).toContain(" → ");
   },
 );

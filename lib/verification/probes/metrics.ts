@@ -32,6 +32,13 @@ export class Metrics {
     return buckets.length === 0 ? undefined : new Histogram(buckets);
   }
 
+  /** Returns the average of a histogram's observations; `undefined` if it has none. */
+  average(name: string): number | undefined {
+    const samples = new Map(this.family(name).map((sample) => [sample.name, sample.value]));
+    const count = samples.get(`${name}_count`) ?? 0;
+    return count > 0 ? (samples.get(`${name}_sum`) ?? 0) / count : undefined;
+  }
+
   /**
    * Parses all samples of the named metric: the lines between its `# TYPE` line and the next comment line. See
    * https://prometheus.io/docs/instrumenting/exposition_formats/#grouping-and-sorting

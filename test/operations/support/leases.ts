@@ -54,17 +54,23 @@ export async function holdKey(member: MemberClient, etcdctl: string, env: NodeJS
   };
 }
 
+/** Connects to a member of a local cluster as the operator, and returns that login as variables for etcdctl too. */
+export function connectToProject(project: CliProject, index: number) {
+  const pki = (file: string): string => join(project.folder, "pki/e2e.local", file);
+  const [ca, cert, key] = [pki("client-ca.crt"), pki("clients/operator.crt"), pki("clients/operator.key")];
+  const tls = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
+  const member = connectTo(project.endpoints(index + 1).slice(index), tls);
+  return { member, env: { ETCDCTL_CACERT: ca, ETCDCTL_CERT: cert, ETCDCTL_KEY: key } };
+}
+
 /** Starts a local cluster with TLS and authentication, fragments it, and holds a key with a short lease. */
 export async function localCluster(members: number, freeMb: number, quotaBackendBytes?: string) {
   const project = await CliProject.create({ members, etcd: { settings: { quotaBackendBytes } } });
   await project.succeeds("up");
-  const pki = (file: string): string => join(project.folder, "pki/e2e.local", file);
-  const [ca, cert, key] = [pki("client-ca.crt"), pki("clients/operator.crt"), pki("clients/operator.key")];
-  const tls = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
-  const member = connectTo(project.endpoints(members), tls);
+  const { member, env } = connectToProject(project, 0);
 
   await fragment(member, freeMb);
-  await holdKey(member, project.etcd.etcdctl, { ETCDCTL_CACERT: ca, ETCDCTL_CERT: cert, ETCDCTL_KEY: key });
+  await holdKey(member, project.etcd.etcdctl, env);
   return { project, member };
 }
 
