@@ -172,9 +172,8 @@ export function memberCaProblems(file: PemFile | FileProblem | undefined): FileP
 
   const block = firstNonCertificate(file.content);
   if (block === undefined) return [];
-  const what = block.hasNegativeSerial
-    ? "a certificate with a negative serial number"
-    : `the block ${quote(block.label)}`;
+  const what =
+    block.flaw === undefined ? `the block ${quote(block.label)}` : `a certificate with ${block.flaw}`;
   const fault = `has ${what} in line ${block.line}, with which etcd does not start`;
   return [problemOf("unusable", file.title, fault, "move that block to a different file")];
 }

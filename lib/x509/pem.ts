@@ -55,19 +55,36 @@ export function firstBadBlock(file: Buffer): { line: number; cause: BlockFault }
   return undefined;
 }
 
+/** The object IDs of P-224, P-256, P-384 and P-521 in DER. */
+const GO_CURVES = ["06052b81040021", "06082a8648ce3d030107", "06052b81040022", "06052b81040023"];
+/** The object IDs of the subject's and the authority's key identifier in DER, each followed by `critical`. */
+const CRITICAL_KEY_IDS = ["0603551d0e0101ff", "0603551d230101ff"];
+
+/** Returns what Go rejects in a certificate that Node accepts: https://go.dev/src/crypto/x509/parser.go */
+function rejectedByGo({ serialNumber, publicKey, raw }: X509Certificate): string | undefined {
+  const hasOneOf = (patterns: readonly string[]): boolean => patterns.some((hex) => raw.includes(hex, "hex"));
+
+  if (serialNumber.startsWith("-")) return "a negative serial number";
+  if (publicKey.asymmetricKeyType === "ec" && !hasOneOf(GO_CURVES)) return "an unsupported curve";
+  if (hasOneOf(CRITICAL_KEY_IDS)) return "a critical key identifier";
+  return undefined;
+}
+
 /**
- * Finds the first block that is not a certificate for Go, whatever its label. Unlike Node, Go rejects trailing data, as
- * in a `TRUSTED CERTIFICATE`, and a negative serial number: https://pkg.go.dev/crypto/x509#ParseCertificate
+ * Finds the first block that Go cannot parse as a certificate, whatever its label. `flaw` is set if the block is a
+ * certificate.
  */
 export function firstNonCertificate(
   file: Buffer,
-): { line: number; label: string; hasNegativeSerial: boolean } | undefined {
+): { line: number; label: string; flaw: string | undefined } | undefined {
   for (const { offset, label, body } of blocksIn(file)) {
     const certificate = parseCertificate(body);
-    const hasNegativeSerial = certificate?.serialNumber.startsWith("-") === true;
-    if (certificate?.raw.length === Buffer.byteLength(body, "base64") && !hasNegativeSerial) continue;
+    // Node ignores trailing data, as in a `TRUSTED CERTIFICATE`.
+    const isPlain = certificate?.raw.length === Buffer.byteLength(body, "base64");
+    const flaw = isPlain ? tryOrUndefined(() => rejectedByGo(certificate)) : undefined;
+    if (isPlain && flaw === undefined) continue;
 
-    return { line: file.toString("latin1", 0, offset).split("\n").length, label, hasNegativeSerial };
+    return { line: file.toString("latin1", 0, offset).split("\n").length, label, flaw };
   }
   return undefined;
 }
