@@ -26,6 +26,16 @@ beforeEach(() => void inEmptyFolder());
 const run = (line: string) => cli(...line.split(" "), "--call-timeout", "20s");
 const etcdctl = (line: string) => cluster.etcdctl(line.split(" "));
 
+/** Adds a learner until the end of the test. */
+async function addLearner(name: string) {
+  const learner = await cluster.addLearner(name);
+  const { memberId } = await cluster.statusOf(learner);
+  onTestFinished(async () => {
+    await etcdctl(`member remove ${memberId}`);
+  });
+  return learner;
+}
+
 function define(auth: boolean | "keep" | undefined): void {
   const members = cluster.members.map(({ name }) => ({ name }));
   writeFileSync(
@@ -117,7 +127,7 @@ test("verify: checks an open peer port, even if its handshake is slow", async ()
 });
 
 test("verify: accepts joining members only at the end of a deploy", async () => {
-  const learner = await cluster.addLearner("learner");
+  const learner = await addLearner("learner");
   deployed(learner, BOOTING);
   const afterDeploy = await run("verify --post-deploy");
   expect(afterDeploy.code, afterDeploy.stdout + afterDeploy.stderr).toBe(EXIT.ok);
@@ -228,6 +238,18 @@ test("verify: advises no revocation while the certificate of a member is unknown
   expect(finding).toMatchObject({ outcome: "warned", reason: "besides root and operator: booting" });
   expect(finding?.remedy).toMatch(/may belong to booting-renamed.*Verify again/);
   expect(finding?.remedy).not.toContain("revoke");
+});
+
+test("verify: advises no revocation if --endpoints leaves a member out", async () => {
+  const { name } = await addLearner("unchecked");
+  await etcdctl(`user add ${name} --no-password`);
+  await etcdctl(`user grant-role ${name} root`);
+  onTestFinished(async () => {
+    await etcdctl(`user delete ${name}`);
+  });
+
+  const [finding] = await fullAccess(...cluster.cliOptions);
+  expect(finding?.remedy).toMatch(/may belong to unchecked.*Verify again/);
 });
 
 test("verify: reports a user with the name of a member, the role root and a password", async () => {

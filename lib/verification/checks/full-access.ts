@@ -3,6 +3,7 @@ import { coverAllKeys } from "../../access/permissions";
 import { etcdctlCommand, markCommand } from "../../access/revocation";
 import { isAuthEnabled, listUsers, readUsers, ROOT, usersWithPassword, type User } from "../../access/users";
 import { commonNameOf, isAboutUser, settle, type MemberClient } from "../../client";
+import type { MemberFacts } from "../../client/member-status";
 import { quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
 import { subjectOf } from "../../x509/facts";
@@ -11,6 +12,7 @@ import {
   checkTogether,
   isSilent,
   passed,
+  respondingMembers,
   unfinished,
   votingMember,
   warned,
@@ -117,7 +119,11 @@ interface ServerUsers {
   readonly unread: readonly string[];
 }
 
-async function usersOfServerCertificates({ members, expectation }: CheckContext): Promise<ServerUsers> {
+async function usersOfServerCertificates({
+  members,
+  expectation,
+  facts,
+}: CheckContext): Promise<ServerUsers> {
   const withTls = members.filter(({ endpoint }) => !isPlainText(endpoint.url));
   if (expectation?.hasManagedPki === true || withTls.length === 0) return { users: [], unread: [] };
 
@@ -128,7 +134,16 @@ async function usersOfServerCertificates({ members, expectation }: CheckContext)
     if (certificate !== undefined) users.push(subjectOf(certificate));
     else unread.push(endpoint.label);
   }
-  return { users, unread };
+  // With `--endpoints`, some members may not be checked at all.
+  return { users, unread: unread.length > 0 ? unread : uncheckedMembers(await facts) };
+}
+
+/** Returns the names of the members in etcd's list for which no endpoint has responded. */
+function uncheckedMembers(facts: readonly MemberFacts[]): string[] {
+  const checked = respondingMembers(facts).map(({ status }) => status.memberId);
+  const listed = facts.flatMap(({ memberList }) => (memberList.ok ? memberList.value : []));
+  const names = listed.filter(({ id, name }) => name !== "" && !checked.includes(id)).map(({ name }) => name);
+  return [...new Set(names)];
 }
 
 function unexpectedUsers(
@@ -140,7 +155,7 @@ function unexpectedUsers(
   if (served.unread.length > 0) {
     return warned(
       reason,
-      `Such a user may belong to ${joinAnd(served.unread)}, for backups. Verify again when all members respond.`,
+      `Such a user may belong to ${joinAnd(served.unread)}, for backups. Verify again when all members are checked, and respond.`,
     );
   }
 
