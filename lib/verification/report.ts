@@ -78,6 +78,8 @@ export interface VerificationReport {
   readonly endpoints: readonly EndpointStatus[];
   /** The report of each selected check, in the order of `allChecks`. */
   readonly checks: readonly CheckReport[];
+  /** IDs of the checks that the option `skip` has left out. @default - none */
+  readonly omittedChecks?: readonly string[] | undefined;
   /**
    * The expiry and renewal dates of the server, peer, client and CA certificates in use. A member with several peer
    * URLs can have several peer entries.

@@ -95,6 +95,7 @@ export async function verifyOnce(
       location: options.expectation?.location,
       endpoints,
       checks: reports,
+      omittedChecks: options.skip,
       certificates,
       latestBackupAt: typeof backups === "object" ? backups.latest?.time : undefined,
       startedAt,
@@ -195,6 +196,7 @@ type CheckRun = Omit<CheckReport, "outcome">;
 
 async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> {
   const began = performance.now();
+  const isRequested = context.namedChecks?.includes(check.id) === true;
   const skipReason = check.skip?.(context);
   const findings =
     skipReason === undefined
@@ -204,10 +206,14 @@ async function runCheck(check: Check, context: CheckContext): Promise<CheckRun> 
   return {
     id: check.id,
     title: check.title,
-    results: findings.map((finding) => resultOf(finding, context)),
+    results: findings.map((finding) => resultOf(isRequested ? asRequested(finding) : finding, context)),
     tookMs: performance.now() - began,
   };
 }
+
+/** The verdict omits the checks that do not apply, but must name one that the user has asked for. */
+const asRequested = (finding: Finding): Finding =>
+  finding.kind === "not-applicable" ? { ...finding, kind: undefined } : finding;
 
 function resultOf(finding: Finding, { expectation }: CheckContext): CheckResult {
   const { outcome, kind, endpoint, reason, remedy, yaml, permanent = false } = finding;

@@ -63,7 +63,9 @@ test("verify: mentions an unmeasured disk only if that check is requested, and d
 });
 
 test("verify: checks the disks without the backups, and names each check that could not run", async () => {
-  const summary = async (options: Pick<VerifyOptions, "skip" | "backups" | "machines">): Promise<string> =>
+  const summary = async (
+    options: Pick<VerifyOptions, "checks" | "skip" | "backups" | "machines">,
+  ): Promise<string> =>
     renderTable(await verify({ expectation, ...LONG_TIMEOUT, ...options }), { columns: 1000 });
   const good = { name: "etcd-1", problems: [] };
   const onRamDisk = { ...good, diskProblem: { message: "is on a RAM disk", remedy: "Move it." } };
@@ -82,6 +84,8 @@ test("verify: checks the disks without the backups, and names each check that co
   expect(await summary({ backups: noDefinition, machines: noDefinition })).toMatch(
     /; skipped: snapshot-age, data-disk, reboot-readiness$/,
   );
+  expect(await summary({ checks: ["data-disk"] })).toMatch(/; skipped: data-disk$/);
+  expect(await summary({ skip: ["write-read"] })).toMatch(/; skipped: write-read$/);
 });
 
 test("verify: reports a killed member, and checks the others", async () => {

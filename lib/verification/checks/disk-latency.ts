@@ -38,20 +38,17 @@ const STALL_SECONDS = 1;
 export const diskLatency: Check = {
   id: "disk-latency",
   title: "disk latency",
-  run: (context) => {
-    const isNamed = context.namedChecks?.includes(diskLatency.id);
-    return checkEachByMetrics(context, (metrics) => checkDisks(metrics, isNamed));
-  },
+  run: (context) => checkEachByMetrics(context, checkDisks),
 };
 
-export function checkDisks(metrics: Metrics, isNamed = false): Finding[] {
-  const verdicts = writes.map((write) => checkDisk(write, metrics, isNamed));
+export function checkDisks(metrics: Metrics): Finding[] {
+  const verdicts = writes.map((write) => checkDisk(write, metrics));
   if (verdicts.some(({ outcome }) => outcome === "warned")) return verdicts;
   const verdict = verdicts.find(({ outcome }) => outcome === "skipped") ?? verdicts[0]!;
   return [{ ...verdict, reason: verdicts.map(({ reason }) => reason).join(", ") }];
 }
 
-function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics, isNamed: boolean): Finding {
+function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics): Finding {
   // The histogram covers etcd's whole uptime, so it can hide a recent slowdown. The Prometheus alerts detect that.
   const total = metrics.histogram(metric);
   if (total === undefined) return skipped(`${name} latency is not reported`);
@@ -61,7 +58,7 @@ function checkDisk({ name, metric, limitMs }: Write, metrics: Metrics, isNamed: 
   if (total.count < MIN_OBSERVATIONS) {
     const reason = `${name} not measured yet (${total.count} of ${MIN_OBSERVATIONS} samples, ${stalls})`;
     // This is normal after each deploy, so the verdict mentions it only if the user has asked for this check.
-    return isNamed ? skipped(reason) : notApplicable(reason);
+    return notApplicable(reason);
   }
 
   const p99Ms = (total.quantile(QUANTILE) ?? 0) * 1000;

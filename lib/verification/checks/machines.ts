@@ -44,7 +44,7 @@ async function checkMachines(
   check: (machine: MachineReport) => Finding[],
 ): Promise<Finding[]> {
   const reports = await machines?.().catch((error: unknown) => ({ error }));
-  if (reports === undefined) return [notApplicable("only for members over SSH")];
+  if (reports === undefined) return [notApplicable("requires the definition of a cluster over SSH")];
   if (reports === "no-definition") return [noDefinition];
   if ("error" in reports) return [unfinished(firstLineOf(reports.error), WITHOUT_SSH)];
 

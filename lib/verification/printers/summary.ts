@@ -22,7 +22,7 @@ export function checksWith(checks: readonly CheckReport[], ...outcomes: readonly
  * Returns a report's summary line: `1 check failed, 2 warnings, 24 checks passed in 2.0 s`. If no check failed, the
  * line also lists the checks that apply to this cluster but were skipped.
  */
-export function countsOf({ checks, tookMs }: VerificationReport): string {
+export function countsOf({ checks, omittedChecks = [], tookMs }: VerificationReport): string {
   const count = (outcome: Outcome): number => checksWith(checks, outcome).length;
   const failed = count("failed");
   const warned = count("warned");
@@ -36,7 +36,8 @@ export function countsOf({ checks, tookMs }: VerificationReport): string {
 
   const skipped = checksWith(checks, "skipped")
     .filter(({ results }) => results.some(({ kind }) => kind !== "not-applicable"))
-    .map(({ id }) => id);
+    .map(({ id }) => id)
+    .concat(omittedChecks);
   // A failure is the usual cause of skipped checks.
   return skipped.length === 0 || failed > 0 ? summary : `${summary}; skipped: ${skipped.join(", ")}`;
 }
