@@ -26,14 +26,21 @@ function isTooLarge(token: string): boolean {
   return /^-?\d{16,}$/.test(token) ? String(number) !== token : !Number.isFinite(number);
 }
 
-/** Returns the numbers in valid JSON that are too large for JavaScript, such as most 64-bit IDs. */
-export const tooLargeNumbers = (json: string): string[] =>
-  json.match(STRING_OR_NUMBER)?.filter(isTooLarge) ?? [];
+/** Returns the digits of a number without its exponent, and without zeros at either end. */
+const significantDigits = (number: string): string =>
+  /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*|\./gi, ""))?.[0] ?? "";
+
+/** Returns the first number in valid JSON whose digits JavaScript would change, such as most 64-bit IDs. */
+export const firstInexactNumber = (json: string): string | undefined =>
+  json
+    .match(STRING_OR_NUMBER)
+    ?.filter((token) => !token.startsWith('"'))
+    .find((token) => significantDigits(token) !== significantDigits(String(Number(token))));
 
 /** Like {@link tryParseJson}, but numbers that are too large for JavaScript become strings with the same digits. */
 export function tryParseKeepingDigits(text: string): unknown {
   const json = tryParseJson(text);
-  if (json === undefined || tooLargeNumbers(text).length === 0) return json;
+  if (json === undefined || text.match(STRING_OR_NUMBER)?.some(isTooLarge) !== true) return json;
   // A reviver cannot see the digits before Node 21.
   return JSON.parse(text.replace(STRING_OR_NUMBER, (token) => (isTooLarge(token) ? `"${token}"` : token)));
 }

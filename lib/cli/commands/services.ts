@@ -3,7 +3,7 @@ import { entryAdvice, readWrite } from "../../access/client-advice";
 import { untilAborted } from "../../client";
 import { allOf, ExternalError, UsageError } from "../../common/errors";
 import { oneLine, reasonOf } from "../../common/messages";
-import { tooLargeNumbers } from "../../common/parse-json";
+import { firstInexactNumber } from "../../common/parse-json";
 import { printLine, printNotice } from "../../common/print";
 import type { ConnectionOptions } from "../../connection/connect";
 import { selectedDefinition } from "../../connection/endpoints";
@@ -235,9 +235,9 @@ function parseObject(text: string): [string, unknown][] | string {
     return `--metadata ${JSON.stringify(text)} is not JSON: ${reasonOf(error)}`;
   }
 
-  const [number] = tooLargeNumbers(text);
+  const number = firstInexactNumber(text);
   if (number === undefined) return Object.entries(json);
-  return `the number ${number} in --metadata is too large to store exactly; write it as a string: "${number}"`;
+  return `the number ${number} in --metadata cannot be stored exactly; write it as a string: "${number}"`;
 }
 
 async function untilInterrupted(registration: Registration, signal: AbortSignal): Promise<ExitCode> {

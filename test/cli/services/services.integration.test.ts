@@ -112,7 +112,9 @@ describe("services register", { timeout: SLOW_MS }, () => {
     const register = (metadata: string) =>
       run("register", "id", "--endpoint", "a:1", "--metadata", metadata, "--", ...list);
 
-    const refused = await register('{"id":12345678901234567890}');
+    for (const number of ["1234567890.123456789", "1e-400", "1e999"])
+      expect((await register(`{"a":${number}}`)).stderr).toContain(`the number ${number} `);
+    const refused = await register('{"share":0.250,"size":1.5e3,"id":12345678901234567890}');
     expect(refused.code).toBe(2);
     const [, quoted] = /write it as a string: (.*)/.exec(refused.stderr) ?? [];
     expect((await register(`{"id":${quoted}}`)).stdout).toContain('{"id":"12345678901234567890"}');
