@@ -8,8 +8,11 @@ type Choice = (connection: ClusterConnection) => Promise<string[]>;
 
 /** Returns the function that chooses the endpoints for an etcdctl command; undefined if any member can get it. */
 export function endpointChoiceFor([subcommand, detail]: readonly string[]): Choice | undefined {
-  if (subcommand === "snapshot" && detail === "save") return forSnapshot;
-  if (subcommand === "member" && detail === "promote") return forPromotion;
+  if (subcommand === undefined || detail === undefined) return undefined;
+
+  // etcdctl accepts the beginning of a word, such as `snap save`.
+  if ("snapshot".startsWith(subcommand) && "save".startsWith(detail)) return forSnapshot;
+  if ("member".startsWith(subcommand) && "promote".startsWith(detail)) return forPromotion;
   return undefined;
 }
 

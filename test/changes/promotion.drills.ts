@@ -26,7 +26,9 @@ test.each(RELEASES)("promotion: asks only the leader of etcd %s", { timeout: SLO
     cluster.endpoints.join(),
     followers.map(({ endpoint }) => endpoint).join(),
   );
-  expect((await project.shell(`$CLI ${viaFollowers}`)).stderr).toContain("use the endpoints of all members");
+  expect((await project.shell(`$CLI ${viaFollowers.replace("promote", "prom")}`)).stderr).toContain(
+    "use the endpoints of all members",
+  );
 
   await vi.waitFor(async () => expect((await project.shell(`$CLI ${advice}`)).code).toBe(0), MEMBER_CHANGE);
   const { listed } = (await askMembers(cluster.endpoints, cluster))!;
