@@ -1,7 +1,8 @@
 /**
  * A cluster on an emulated AWS, from the first deploy until it is destroyed, with the real cdktf, Terraform and AWS
  * provider. The tests share the cluster and run in order. test/constructs tests the synthesized stack, and
- * main-path.integration.test.ts boots the instances. CI runs the first deploy and the guards, and cluster.drills.ts all.
+ * main-path.integration.test.ts boots the instances. CI runs the first deploy and the guards, and
+ * cluster.drills.ts runs all.
  */
 import { createHash } from "node:crypto";
 import { appendFile, readFile, rename, rm } from "node:fs/promises";
@@ -229,7 +230,8 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
       expect(lastScreen(output)).toMatch(
         /cluster demo on AWS is not verified.*still off, enable.*`cdktf-etcd roll --cluster cluster.yaml`/,
       );
-      // An instance with its attachment and its record are replaced. Its volume is only added, the check only destroyed.
+      // An instance with its attachment and its record are replaced. Its volume is only added, the check only
+      // destroyed.
       expect(output).toMatch(/Resources: 4 added, \d+ changed, 4 destroyed/);
       const before = state;
       const [oldVolume, brokenVolume] = [dataVolume("etcd-0"), dataVolume("etcd-1")];
