@@ -141,6 +141,15 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
     );
   });
 
+  // cluster.drills.ts has the other edits that a plan refuses.
+  test("cdktf deploy: is refused if it would delete running members", async () => {
+    const before = instanceIds();
+    await edit("members", 1);
+    expect(await terminal.fails(DEPLOY)).toContain("Member etcd-1 is no longer in the definition");
+    await edit("members", 3);
+    expect(instanceIds(), "lost quorum").toEqual(before);
+  });
+
   test("cdktf deploy: replaces no instance for a changed setting, and prints the roll that does", () =>
     runFaults(lab, {
       title: "a setting is changed",

@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { isRunning } from "../../../lib/targets/local/process/record";
 import { APP, CDKTF, CliProject } from "../../support/cli";
 import { freePortRange } from "../../support/free-ports";
-import { onlyInDrills } from "../../support/skip";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { SLOW_MS } from "../../support/timeouts";
 
@@ -35,13 +34,11 @@ describe("cdktf", { timeout: SLOW_MS }, () => {
     expect(project.stacks()).toEqual([]);
   });
 
-  onlyInDrills(() => {
-    test("synth: works without glibc, as on Alpine", async () => {
-      await project.write("musl.cjs", "process.report.getReport = () => ({ header: {} });");
-      const env = { NODE_OPTIONS: "--require ./musl.cjs" };
-      const { code, output } = await project.cdktf(["synth"], { env });
-      expect(code, output).toBe(0);
-    });
+  test("synth: works without glibc, as on Alpine", async () => {
+    await project.write("musl.cjs", "process.report.getReport = () => ({ header: {} });");
+    const env = { NODE_OPTIONS: "--require ./musl.cjs" };
+    const { code, output } = await project.cdktf(["synth"], { env });
+    expect(code, output).toBe(0);
   });
 
   test("deploy: the cluster keeps running after the terminal was closed", async () => {
@@ -93,34 +90,32 @@ describe("cdktf", { timeout: SLOW_MS }, () => {
     expect((await project.etcdctl(["member", "remove", stranger])).code).toBe(0);
   });
 
-  onlyInDrills(() => {
-    test("deploy: restarts a member whose process record was lost", async () => {
-      await project.signal("etcd-1", "SIGKILL");
-      await rm(project.memberFolder("etcd-1").recordFile);
-      const { code, output } = await project.cdktf(["deploy", "--auto-approve"]);
-      expect(code, output).toBe(0);
-      expect(output).toContain("cluster bare on this machine is healthy");
-      expect(Object.keys(project.running())).toEqual(MEMBERS);
-      const again = await project.cdktf(["diff"]);
-      expect(again.output).toContain("No changes.");
-    });
+  test("deploy: restarts a member whose process record was lost", async () => {
+    await project.signal("etcd-1", "SIGKILL");
+    await rm(project.memberFolder("etcd-1").recordFile);
+    const { code, output } = await project.cdktf(["deploy", "--auto-approve"]);
+    expect(code, output).toBe(0);
+    expect(output).toContain("cluster bare on this machine is healthy");
+    expect(Object.keys(project.running())).toEqual(MEMBERS);
+    const again = await project.cdktf(["diff"]);
+    expect(again.output).toContain("No changes.");
+  });
 
-    test("deploy: fails if enabling authentication would lock an application out, and names roll, which asks", async () => {
-      await project.define({ auth: false });
-      await project.succeeds("up", "--yes");
-      await project.succeeds("pki", "issue", "--client", "app");
-      await project.define({ auth: true });
-      const { code, output } = await project.cdktf(["deploy", "--auto-approve"]);
-      expect(code, output).toBe(1);
-      expect(output).toMatch(/will be locked out: app[^]*run `cdktf-etcd roll --cluster cluster.yaml`/);
-      await project.succeeds("etcdctl", "--client", "app", "put", "/app/colour", "green");
-      const before = project.pids();
-      const roll = await project.run(["roll", "--cluster", "cluster.yaml", "--yes"]);
-      expect(roll.code, roll.output).toBe(0);
-      expect(roll.stdout).toContain("enabled authentication");
-      expect(project.pids()).toEqual(before);
-      expect((await project.cdktf(["deploy", "--auto-approve"])).code).toBe(0);
-    });
+  test("deploy: fails if enabling authentication would lock an application out, and names roll, which asks", async () => {
+    await project.define({ auth: false });
+    await project.succeeds("up", "--yes");
+    await project.succeeds("pki", "issue", "--client", "app");
+    await project.define({ auth: true });
+    const { code, output } = await project.cdktf(["deploy", "--auto-approve"]);
+    expect(code, output).toBe(1);
+    expect(output).toMatch(/will be locked out: app[^]*run `cdktf-etcd roll --cluster cluster.yaml`/);
+    await project.succeeds("etcdctl", "--client", "app", "put", "/app/colour", "green");
+    const before = project.pids();
+    const roll = await project.run(["roll", "--cluster", "cluster.yaml", "--yes"]);
+    expect(roll.code, roll.output).toBe(0);
+    expect(roll.stdout).toContain("enabled authentication");
+    expect(project.pids()).toEqual(before);
+    expect((await project.cdktf(["deploy", "--auto-approve"])).code).toBe(0);
   });
 
   test("output etcd_verify: checks this cluster, whatever the variables select", async () => {

@@ -1,2 +1,0 @@
-/** The whole chain, of which CI runs only a part. */
-import "./bare-cdktf.integration.test";
