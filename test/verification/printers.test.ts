@@ -48,7 +48,7 @@ describe("table", () => {
     expect(renderTable(sampleReport, { verbose: true })).toMatchSnapshot();
   });
 
-  test("names the skipped checks that apply to the cluster, unless others failed", () => {
+  test("names the skipped checks that apply to the cluster, also if others failed", () => {
     const slow = reportOfMany(3, () => ({ outcome: "skipped", reason: "does not respond" }));
     const skipped = slow.checks.map((check) => ({ ...check, outcome: "skipped" as const }));
     expect(renderTable({ ...slow, checks: skipped })).toMatch(/; skipped: raft-lag$/);
@@ -60,7 +60,24 @@ describe("table", () => {
     expect(only({ member: undefined, endpoint: undefined })).toMatch(/; skipped: raft-lag$/);
     expect(only({ kind: "not-applicable" })).not.toContain("skipped");
     const failed = sampleReport.checks.filter(({ outcome }) => outcome === "failed");
-    expect(renderTable({ ...slow, checks: [...skipped, ...failed] })).not.toContain("skipped");
+    expect(renderTable({ ...slow, checks: [...skipped, ...failed] })).toMatch(/ skipped:\s+raft-lag/);
+  });
+
+  test("names a check that skipped some members, unless these have failed another check", () => {
+    const report = reportOfMany(3, () => ({ outcome: "passed", reason: "in step" }));
+    const [check] = report.checks;
+    const [first, ...others] = check!.results;
+    const withFirst = (change: Partial<CheckResult>) => [{ ...first!, ...change }, ...others];
+    const partial = { ...check!, outcome: "passed" as const, results: withFirst({ outcome: "skipped" }) };
+    const down = {
+      ...check!,
+      id: "member-answers",
+      outcome: "failed" as const,
+      results: withFirst({ outcome: "failed" }),
+    };
+
+    expect(renderTable({ ...report, checks: [partial] })).toMatch(/; partly skipped: raft-lag$/);
+    expect(renderTable({ ...report, checks: [down, partial] })).not.toContain("skipped");
   });
 
   test.each(["passed", "warned"] as const)(

@@ -19,8 +19,8 @@ export function checksWith(checks: readonly CheckReport[], ...outcomes: readonly
 }
 
 /**
- * Returns a report's summary line: `1 check failed, 2 warnings, 24 checks passed in 2.0 s`. If no check failed, the
- * line also lists the checks that apply to this cluster but were skipped.
+ * Returns a report's summary line: `1 check failed, 2 warnings, 24 checks passed in 2.0 s`. The line also names the
+ * checks that apply to this cluster, but were skipped in whole or in part.
  */
 export function countsOf({ checks, omittedChecks = [], tookMs }: VerificationReport): string {
   const count = (outcome: Outcome): number => checksWith(checks, outcome).length;
@@ -34,12 +34,30 @@ export function countsOf({ checks, omittedChecks = [], tookMs }: VerificationRep
   if (passed > 0) counts.push(`${counted(passed, "check")} passed`);
   const summary = `${counts.join(", ")} in ${(tookMs / 1000).toFixed(1)} s`;
 
-  const skipped = checksWith(checks, "skipped")
-    .filter(({ results }) => results.some(({ kind }) => kind !== "not-applicable"))
-    .map(({ id }) => id)
-    .concat(omittedChecks);
-  // A failure is the usual cause of skipped checks.
-  return skipped.length === 0 || failed > 0 ? summary : `${summary}; skipped: ${skipped.join(", ")}`;
+  const skipped = checksWith(checks, "skipped").filter(({ results }) => results.some(isGap));
+  return [
+    summary,
+    ...named("skipped", [...skipped.map(({ id }) => id), ...omittedChecks]),
+    ...named("partly skipped", partlySkipped(checks)),
+  ].join("; ");
+}
+
+const isGap = ({ outcome, kind }: CheckResult): boolean => outcome === "skipped" && kind !== "not-applicable";
+
+const named = (label: string, ids: readonly string[]): string[] =>
+  ids.length === 0 ? [] : [`${label}: ${ids.join(", ")}`];
+
+/** Returns the IDs of the checks that ran, but left something out. Members that have failed a check do not count. */
+function partlySkipped(checks: readonly CheckReport[]): string[] {
+  // Almost every check skips a member that is down, and the report already names that member.
+  const failing = new Set<string | undefined>(
+    checks
+      .flatMap(({ results }) => results)
+      .flatMap(({ outcome, endpoint }) => (outcome === "failed" ? (endpoint ?? []) : [])),
+  );
+  return checksWith(checks, "passed", "warned", "failed")
+    .filter(({ results }) => results.some((result) => isGap(result) && !failing.has(result.endpoint)))
+    .map(({ id }) => id);
 }
 
 const worstFirst = ["failed", "warned", "passed"] as const;
