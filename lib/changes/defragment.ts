@@ -77,8 +77,9 @@ export async function defragment(
   const voter = leaderLast.findLast(({ status }) => !status.isLearner);
   const due = checked.filter((status) => reasonToSkip(status, shouldDefragment) === undefined);
   const protectsLeases = !allowLeaseExpiry && due.length > 0 && !checked.some(isFull);
-  // The leases are read before the first pause, because one that expires in it is no longer listed.
-  const ttlSeconds = protectsLeases && voter !== undefined ? await shortestLeaseSeconds(voter) : Infinity;
+  const readTtlSeconds = async (): Promise<number> =>
+    protectsLeases && voter !== undefined ? shortestLeaseSeconds(voter) : Infinity;
+  let ttlSeconds = await readTtlSeconds();
   // This refusal comes first, because the name of the option that overrides both only suggests an outage.
   requireSmallDatabases(due, ttlSeconds);
 
@@ -113,7 +114,11 @@ export async function defragment(
       continue;
     }
 
-    if (lastPause !== undefined) requireShortPause(lastPause, name, ttlSeconds);
+    if (lastPause !== undefined) {
+      // Leases may have been granted since. The earlier ones still count, because one that has expired is not listed.
+      ttlSeconds = Math.min(ttlSeconds, await readTtlSeconds());
+      requireShortPause(lastPause, name, ttlSeconds);
+    }
     if (before.isLeader) await handOverFirst(before.memberId, listed, checked, actions);
     lastPause = await defragmentMember(member, name, before);
 

@@ -62,7 +62,8 @@ export function requireShortPause({ name, durationMs }: Pause, next: string, ttl
 
 /**
  * Returns the longest of the members' average pauses since their start, so that a repeated command does not get past
- * {@link requireShortPause} one member at a time. Undefined if no member's metrics show a defragmentation.
+ * {@link requireShortPause} one member at a time. Undefined if no member's metrics show a defragmentation. A member
+ * that serves no metrics counts as never defragmented, because a refusal would be permanent for it.
  */
 export async function earlierPause(
   members: readonly { readonly member: MemberClient; readonly name: string }[],

@@ -113,6 +113,17 @@ test(
 
     const allowed = await withLongPause("--allow-downtime");
     expect(allowed.stdout.match(/ → /g), allowed.stderr).toHaveLength(3);
+
+    // A lease that is only granted during the pause counts too. Another one, which expires, measures the pause.
+    await fragment(member, 10, 0);
+    proxy.held = "Defragment";
+    const running = defrag();
+    await vi.waitUntil(() => proxy.waiting.length > 0, WAIT);
+    await grant(member, 3);
+    await expect.poll(() => cluster.etcdctl(["lease", "list"]), WAIT).toContain("found 0 leases");
+    await holdKey(member, binaries.etcdctl, {});
+    await proxy.release();
+    expect((await running).stderr).toMatch(/stopped before .*, so a lease of 5 s could expire/);
   },
 );
 
