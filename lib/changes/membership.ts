@@ -2,7 +2,7 @@
 import { ClusterClient, EndpointProblem, isAboutUser, settle, type MemberRequest } from "../client";
 import { endpointProblem } from "../client/classify";
 import { getStatus, listMembers } from "../client/member-status";
-import { quotedCommand } from "../common/advice";
+import { AS_OPERATOR, hasDefinition, quotedCommand } from "../common/advice";
 import { ExternalError } from "../common/errors";
 import { quote } from "../common/messages";
 import { pause } from "../common/poll";
@@ -22,8 +22,11 @@ const RETRY_MS = 200;
  */
 const PLAIN_URL = /^[\w.:/[\]-]+$/;
 
-export const rootRoleRemedy = (): string =>
-  `the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD\nif the user operator has lost this role, ${quotedCommand("grant")} prints how to get it back`;
+export function rootRoleRemedy(): string {
+  // The user of this command may be an application, which cannot run `grant` either.
+  const grant = quotedCommand("grant", hasDefinition() ? AS_OPERATOR : {});
+  return `the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD\nif the user operator has lost this role, ${grant} prints how to get it back`;
+}
 
 /** Converts the hexadecimal ID of a `ListedMember` to the decimal form that requests need. */
 export const decimal = (id: string): string => BigInt(`0x${id}`).toString();

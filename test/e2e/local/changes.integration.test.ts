@@ -49,6 +49,12 @@ describe("up", { timeout: LONG_MS }, () => {
 
   test("defrag: does not wait if the user has no access", async () => {
     const { project } = cluster;
+    await project.succeeds("pki", "issue", "--client", "stranger");
+    const files = "pki/e2e.local/clients/stranger";
+    const denied = await project.run(["defrag", "--cert", `${files}.crt`, "--key", `${files}.key`]);
+    const [, advised = ""] = /`cdktf-etcd (grant.*?)`/.exec(denied.stderr) ?? [];
+    expect(await project.succeeds(...advised.split(" "))).toContain("users with full access");
+
     await project.etcdctl(["user", "revoke-role", "operator", "root"]);
     const { code, output } = await project.run(["defrag", "--timeout", "1h"]);
     expect(code, output).toBe(4);
