@@ -48,7 +48,7 @@ describe("table", () => {
     expect(renderTable(sampleReport, { verbose: true })).toMatchSnapshot();
   });
 
-  test("names the skipped checks that apply to the cluster, also if others failed", () => {
+  test("names the skipped checks that apply to the cluster, even if others failed", () => {
     const slow = reportOfMany(3, () => ({ outcome: "skipped", reason: "does not respond" }));
     const skipped = slow.checks.map((check) => ({ ...check, outcome: "skipped" as const }));
     expect(renderTable({ ...slow, checks: skipped })).toMatch(/; skipped: raft-lag$/);
