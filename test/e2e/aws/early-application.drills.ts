@@ -3,11 +3,14 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { DEPLOY } from "../../support/aws/shared-steps";
+import type { CliResult } from "../../support/cli";
 import { awsDriver } from "../../support/drivers/aws";
 import { Lab } from "../../support/lab/lab";
 import { Terminal } from "../../support/lab/terminal";
+import type { Application } from "../../support/load/application";
 import { processTree } from "../../support/process-tree";
 import { stopAfterFailure } from "../../support/stop-after-failure";
+import { succeeds } from "../../support/succeeds";
 import { Testbed } from "../../support/testbed";
 import { STEP_MS } from "../../support/timeouts";
 import { expectNoWatch, followWarning, revokeWhileWatching, startEarly } from "../scenarios/watches";
@@ -30,12 +33,39 @@ function useNewLab(): void {
 /** Removes what cdktf adds to the lines of the check. */
 const unwrapped = (output: string): string => output.replace(/\s*\n.*\(local-exec\):\s*/g, " ");
 
+/**
+ * Starts the first deploy, and pauses its check until the application watches. Otherwise, the application would have
+ * about a second to connect before the check enables authentication.
+ */
+async function deployUntilWatched(
+  application: Application,
+): Promise<{ checkPid: number; result: Promise<CliResult> }> {
+  // This shell provides `npx cdktf`.
+  await lab.project.shell("true");
+  const { child, result } = bed.driver.start(["/bin/sh", "-c", DEPLOY]);
+  const isCheck = ({ pid }: { pid: number }): boolean =>
+    readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("\0--post-deploy");
+  const check = await vi.waitFor(
+    () => processTree(child.pid!).find(isCheck) ?? expect.fail("no check"),
+    WAIT,
+  );
+
+  process.kill(check.pid, "SIGSTOP");
+  try {
+    await expect.poll(() => application.watches, WAIT).toBeGreaterThan(0);
+  } finally {
+    process.kill(check.pid, "SIGCONT");
+  }
+  return { checkPid: check.pid, result };
+}
+
 describe("first deploy", IN_LAB, () => {
   useNewLab();
 
   test("cdktf deploy: closes a new cluster that an application uses, and its advice ends the watch", async () => {
     const application = await startEarly(bed);
-    const deployed = await new Terminal(lab).succeeds(DEPLOY);
+    const { result } = await deployUntilWatched(application);
+    const deployed = await succeeds(result);
     await application.next("write denied");
     expect(application.watches).toBe(1);
 
@@ -65,21 +95,12 @@ describe("killed first deploy", IN_LAB, () => {
 
   test("cdktf deploy: after its check was killed at a random moment, the advice closes the cluster", async () => {
     const application = await startEarly(bed);
-    // This shell provides `npx cdktf`.
-    await lab.project.shell("true");
-    const deploy = bed.driver.start(["/bin/sh", "-c", DEPLOY]);
-    const isCheck = ({ pid }: { pid: number }): boolean =>
-      readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("\0--post-deploy");
-    const check = await vi.waitFor(
-      () => processTree(deploy.child.pid!).find(isCheck) ?? expect.fail("no check"),
-      WAIT,
-    );
+    const { checkPid, result } = await deployUntilWatched(application);
 
-    // The check enables authentication within about a second after the members serve.
-    await Promise.race([application.next("watching"), deploy.result]);
-    await sleep(Math.random() * 500);
-    process.kill(check.pid, "SIGKILL");
-    expect((await deploy.result).code).toBe(1);
+    // The check now enables authentication within about a second, and then has the members to verify.
+    await Promise.race([sleep(Math.random() * 1000), application.next("write denied")]);
+    process.kill(checkPid, "SIGKILL");
+    expect((await result).code).toBe(1);
 
     const again = await bed.driver.start(["/bin/sh", "-c", DEPLOY]).result;
     if (again.code === 0) await followWarning(bed, unwrapped(again.output));
