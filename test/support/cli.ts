@@ -136,7 +136,7 @@ export class CliProject {
     const env = { CLI: [process.execPath, ...CLI].join(" "), ...options.env };
     // The shell would split the variable at a space in the path of this checkout.
     const quoted = line.replaceAll(/\$CLI\b/g, () => [process.execPath, ...CLI].map(quoteForShell).join(" "));
-    return this.startProgram(["/bin/sh", "-c", quoted], { env }).result;
+    return this.startProgram(["/bin/sh", "-c", quoted], { ...options, env }).result;
   }
 
   startProgram(words: readonly string[], options: RunOptions = {}): RunningCli {
