@@ -38,6 +38,19 @@ jobs:
       - name: Fail if etcd has a new release (see "Release" in docs/CONTRIBUTING.md)
         run: git diff --exit-code lib/cluster/etcd-releases.json
 
+  # CI runs only a part of these tests with the oldest Node.
+  oldest-node:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - run: npm test
+
   macos:
     runs-on: macos-latest
     timeout-minutes: 30
