@@ -1,11 +1,21 @@
-/** Members that stall when `restore` needs a second snapshot, because that of its plan is too old to be the undo. */
+/** Members that stop responding after `restore` has prepared the new data, as they do if their disks are busy. */
 import { expect, test } from "vitest";
 import { optionsAfter } from "../support/backup-project";
 import { LONG_MS, WAIT } from "../support/timeouts";
 import { startRestoreProgram } from "./support/access-project";
 import { stallingProject } from "./support/stalling-project";
 
+/** After this time, the snapshot of the plan is too old to be the undo, so `restore` needs a second one. */
 const SLOW_ANSWER_MS = 61_000;
+
+test("restore: saves the undo during a stall, with one member down", { timeout: LONG_MS }, async () => {
+  const project = await stallingProject({ members: 3, stopped: ["etcd-0"] });
+  const output = await project.run("restore --yes");
+  expect(await project.keys()).toEqual([]);
+
+  await project.restore(optionsAfter("to undo this", output));
+  expect(await project.keys(), "lost write").toEqual(["/app/late"]);
+});
 
 test("restore: saves the undo after a short stall, with one member down", { timeout: LONG_MS }, async () => {
   const project = await stallingProject({ members: 3, stopped: ["etcd-0"] });

@@ -39,7 +39,7 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-/** Sets PATH. Without apt in PATH, packages are not searched; debian-package.integration.test.ts tests them. */
+/** Sets PATH. Without apt in PATH, packages are not searched; debian-package.drills.ts tests them. */
 const onPath = (...folders: string[]): void => void vi.stubEnv("PATH", folders.join(":"));
 
 function resolve(options: ResolveEtcdOptions = {}): Promise<FoundEtcd> {

@@ -1,10 +1,10 @@
-/** Rare states after an interrupted first `up`. */
+/** Rare states after an interrupted command. */
 import { existsSync } from "node:fs";
 import { chmod, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { databaseIn, hasWal } from "../../../lib/targets/local/process/member-folder";
-import { CliProject } from "../../support/cli";
+import { CLI, CliProject } from "../../support/cli";
 import { defaultEtcd } from "../../support/etcd";
 import { SLOW_MS } from "../../support/timeouts";
 
@@ -67,5 +67,36 @@ test(
     const { code, output } = await project.run(["up", "--dry-run"]);
     expect(output, "lost write").toMatch(/^take a backup$/m);
     expect(code, output).toBe(0);
+  },
+);
+
+test(
+  "Ctrl-C: the last lines say how to continue roll, restore and rotate-ca",
+  { timeout: SLOW_MS },
+  async () => {
+    const project = await CliProject.create({ members: 1 });
+    const program = [process.execPath, CLI[0], join(__dirname, "../../support/interrupted-cli.ts"), "SIGINT"];
+    const interruptAt = async (text: string, ...args: string[]) => {
+      const { code, stderr, output } = await project.startProgram([...program, text, ...args]).result;
+      expect(code, output).toBe(130);
+      return stderr.trimEnd().split("\n").slice(-2).join("\n");
+    };
+    await project.succeeds("up");
+
+    expect(await interruptAt("spawn", "roll", "--all")).toContain("name only the others");
+    await project.succeeds("roll", "etcd-0");
+
+    await project.succeeds("backup", "take");
+    const advice = await interruptAt("spawn", "restore", "--yes", "--start-over");
+    const [, name = ""] =
+      /to continue it, run: cdktf-etcd restore --from (\S+)\n/.exec(advice) ?? expect.fail(advice);
+    expect(await interruptAt("restored cluster", "restore", "--yes", "--from", name)).toContain(
+      "the data is restored, so do not restore again; run `cdktf-etcd backup take`, then `cdktf-etcd verify`",
+    );
+    await project.succeeds("backup", "take");
+    await project.succeeds("verify");
+
+    expect(await interruptAt("updated pki", "pki", "rotate-ca", "--yes")).toContain("again without --yes");
+    expect(await project.succeeds("pki", "rotate-ca")).toContain("step 1 of 3 is done");
   },
 );

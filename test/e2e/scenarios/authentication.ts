@@ -57,7 +57,7 @@ const BY_DEFAULT: readonly Scenario[] = [
   })),
   {
     title: "auth: a new cluster ends closed, even if its first run was killed, and a client has taken root",
-    on: { local: "integration" },
+    on: { local: "drills" },
     from: { members: ["a"] },
     isNew: true,
     async run(bed) {

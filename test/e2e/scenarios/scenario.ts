@@ -19,8 +19,7 @@ type SshChain = (typeof SSH_CHAINS)[number];
 /** The targets on which a row runs, each with its tier or its chain. */
 interface Placement {
   readonly local?: Tier;
-  /** In the integration tests, a row shares three members with other tests, and must leave them as they were. */
-  readonly ssh?: "integration" | readonly [chain: SshChain, position: number];
+  readonly ssh?: readonly [chain: SshChain, position: number];
   /** The row runs on a deployed cluster with authentication, so it must start from the members a, b and c. */
   readonly aws?: "drills";
 }

@@ -67,7 +67,7 @@ const EDITS: readonly Scenario[] = [
 const REFUSALS: readonly Scenario[] = [
   {
     title: "up: refuses a quota below the size of the database",
-    on: { local: "integration", ssh: ["three members", 4] },
+    on: { local: "drills", ssh: ["three members", 4] },
     from: THREE,
     async run(bed) {
       await fill(bed, 20);
@@ -91,7 +91,7 @@ const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "roll: restarts a member, and meanwhile restore, defrag and pki rotate-ca are refused",
-    on: { local: "integration", ssh: "integration" },
+    on: { local: "integration", ssh: ["new cluster", 3] },
     from: THREE,
     async run(bed) {
       const { driver } = bed;
@@ -229,7 +229,7 @@ const REPAIRS: readonly Scenario[] = [
   { ...undoneEdit("3 → 5 members", THREE.members, ["a", "b", "c", "d", "e"]), on: { local: "drills" } },
   {
     ...undoneEdit("a new name for the only member", ["a"], ["a2"]),
-    on: { local: "integration", ssh: ["one member", 3] },
+    on: { local: "drills", ssh: ["one member", 3] },
   },
   {
     ...undoneEdit("a new machine for the only member", ["a"], ["b"]),
@@ -238,7 +238,7 @@ const REPAIRS: readonly Scenario[] = [
   },
   {
     title: "up: starts the last member after 3 → 1 was interrupted, and the cluster was stopped",
-    on: { local: "integration" },
+    on: { local: "drills" },
     from: THREE,
     async run(bed) {
       await bed.edit(ONE);
@@ -250,7 +250,7 @@ const REPAIRS: readonly Scenario[] = [
   },
   ...(["up", "down"] as const).map((command): Scenario => ({
     title: `${command}: finds the member that a killed command had just spawned`,
-    on: { local: "integration" },
+    on: { local: "drills" },
     from: ONE,
     isNew: true,
     async run(bed) {
@@ -264,7 +264,7 @@ const REPAIRS: readonly Scenario[] = [
   })),
   {
     title: "up: keeps the data of a first deploy that was killed, if the member gets a new name",
-    on: { local: "integration", ssh: ["one member", 2] },
+    on: { local: "drills", ssh: ["one member", 2] },
     // The client writes before the killed run has enabled authentication.
     from: { ...ONE, auth: true },
     isNew: true,
@@ -331,7 +331,7 @@ const REPAIRS: readonly Scenario[] = [
   },
   {
     title: "up: names the latest backup if the only member's database is empty",
-    on: { local: "integration", ssh: ["one member", 5] },
+    on: { local: "drills", ssh: ["one member", 5] },
     // Without a snapshot of its log, etcd would build the database again.
     from: { ...ONE, settings: { snapshotCount: 1 } },
     async run(bed) {

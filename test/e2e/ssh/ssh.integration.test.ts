@@ -2,9 +2,6 @@
 import * as faults from "../../support/lab/ssh/faults";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { DEFAULT_LINE } from "../../../lib/cluster/etcd-release";
-import { sshDriver } from "../../support/drivers/ssh";
-import { rowsOn, testScenarios } from "../scenarios/scenario";
-import { SCENARIOS } from "../scenarios/table";
 import { ENDPOINT_STATUS, parseEndpointStatus } from "../../support/endpoint-status";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
@@ -235,8 +232,6 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     });
     expect(await etcdctl(lab, "get", "greeting"), "lost write").toBe("greeting\nhello\n");
   });
-
-  testScenarios(rowsOn("ssh", "integration", SCENARIOS), () => sshDriver(lab, THREE));
 
   test("down: stops the members only with confirmation, and keeps the data for the next up", async () => {
     expect(await refuses(lab, ["down"])).toContain("--yes");
