@@ -20,8 +20,11 @@ type SshChain = (typeof SSH_CHAINS)[number];
 interface Placement {
   readonly local?: Tier;
   readonly ssh?: readonly [chain: SshChain, position: number];
-  /** The row runs on a deployed cluster with authentication, so it must start from the members a, b and c. */
-  readonly aws?: "drills";
+  /**
+   * The rows share a deployed cluster with authentication, and start from the members a, b and c. A row that leaves
+   * other members needs a position, which puts it last.
+   */
+  readonly aws?: "drills" | readonly [tier: "drills", position: 1];
 }
 
 /** A row of the table. */

@@ -299,7 +299,7 @@ const REPAIRS: readonly Scenario[] = [
   },
   {
     ...replacedMember("is frozen", ({ driver }) => driver.freeze("c")),
-    on: { local: "drills", ssh: ["three members", 5], aws: "drills" },
+    on: { local: "drills", ssh: ["three members", 5], aws: ["drills", 1] },
   },
   {
     title: "up: cancels a downgrade that was killed and undone; until then, verify reports it",
