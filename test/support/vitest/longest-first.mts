@@ -28,7 +28,6 @@ const LONGEST = [
   "test/monitoring/alerts",
   "test/e2e/applications/",
   "test/e2e/random/",
-  "test/verification/releases",
   "test/e2e/scenarios/",
   "test/e2e/local/",
   // After the booted machines, which leave too little processor time for leases of 5 s.
