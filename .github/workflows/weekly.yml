@@ -15,7 +15,7 @@ jobs:
     with:
       weekly: true
 
-  # On two cores, all drills take three to four hours, and GitHub ends a job after six.
+  # On two cores, all drills take up to seven hours, and GitHub ends a job after six.
   drills:
     strategy:
       fail-fast: false
