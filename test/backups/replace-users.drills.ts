@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ROOT } from "../../lib/access/users";
 import { authenticationOf, withAuthEnabled } from "../../lib/backups/auth-buckets";
 import { replaceUsers, temporaryFile, unpack } from "../../lib/backups/snapshot-file";
-import { defaultEtcd, etcdOfRelease, RELEASES } from "../support/etcd";
+import { defaultEtcd, etcdBinaries, etcdOfRelease, RELEASES } from "../support/etcd";
 import { LONG_MS } from "../support/timeouts";
 import {
   checkReplacedUsers,
@@ -64,3 +64,22 @@ test("replaceUsers: writes 65,534 users, and refuses more", { timeout: LONG_MS }
     });
   });
 });
+
+test(
+  "replaceUsers: works with a torn meta page, and enables authentication in a bare database",
+  { timeout: LONG_MS },
+  async () => {
+    const releases = await etcdBinaries();
+    const full = fullCase(60);
+    await checkReplacedUsers({
+      binaries: releases.at(-1)!,
+      oldest: releases[0]!,
+      examples: [
+        { ...full, isOld: true, form: "torn meta page 1" },
+        { ...full, present: { ...full.present, isEnabled: false }, enablesAuth: true, form: "database" },
+      ],
+      randomCases: 1,
+      maxUsers: 40,
+    });
+  },
+);

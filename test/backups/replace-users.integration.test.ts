@@ -1,31 +1,11 @@
-/** A few cases of the property. replace-users.drills.ts has all releases, and up to 1,000 users. */
+/** replace-users.drills.ts has random cases with all releases, and up to 1,000 users. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readAuthentication, withAuthEnabled } from "../../lib/backups/auth-buckets";
 import { drill } from "../../lib/backups/drill";
 import { replaceUsers, unpack } from "../../lib/backups/snapshot-file";
-import { defaultEtcd, etcdBinaries } from "../support/etcd";
-import { LONG_MS } from "../support/timeouts";
-import { checkReplacedUsers, fullCase, withWorkspace } from "./support/replace-users";
-
-test(
-  "replaceUsers: etcd has the keys and leases of the backup, and the other users",
-  { timeout: LONG_MS },
-  async () => {
-    const releases = await etcdBinaries();
-    const full = fullCase(60);
-    await checkReplacedUsers({
-      binaries: releases.at(-1)!,
-      oldest: releases[0]!,
-      examples: [
-        { ...full, isOld: true, form: "torn meta page 1" },
-        { ...full, present: { ...full.present, isEnabled: false }, enablesAuth: true, form: "database" },
-      ],
-      randomCases: 1,
-      maxUsers: 40,
-    });
-  },
-);
+import { defaultEtcd } from "../support/etcd";
+import { withWorkspace } from "./support/replace-users";
 
 // On macOS, etcd stores the list of free pages; on Linux, none of its programs does. This is a database of etcd 3.5,
 // which bbolt 1.4.3 has opened once with its default options.

@@ -1,8 +1,9 @@
-/** The npm package with bundlers, and with each module resolution of TypeScript. */
+/** The npm package with bundlers, and its types with several settings of TypeScript. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
+import { runProgram } from "../../lib/common/run-program";
 import { cluster, mustEnd, project, TSC, usePackage } from "./support/installed-package";
 import { TYPED } from "./support/typed-programs";
 
@@ -56,3 +57,26 @@ test.each([
     );
   },
 );
+
+test("package: the types omit internal members, and are complete without them", async () => {
+  await writeFile(
+    join(project, "internal.ts"),
+    `import { parseCluster, type MemberInstance } from "cdktf-etcd";
+     import "cdktf-etcd/discovery";
+     import "cdktf-etcd/operations";
+     import "cdktf-etcd/verification";
+     const { name, stack, stackOption } = parseCluster("name: a", { file: "a.yaml" });
+     declare const member: MemberInstance;
+     console.log(member.volume, member.pendingChanges);\n`,
+  );
+
+  const strict = ["--strict", "--exactOptionalPropertyTypes"];
+  const args = [TSC, "--noEmit", ...strict, "--module", "node16", "--types", "node", "internal.ts"];
+  const { stdout } = await runProgram(process.execPath, args, { cwd: project });
+
+  expect(stdout.match(/^\S+: error .*/gm)).toEqual(
+    ["stack", "stackOption", "pendingChanges"].map((name) =>
+      expect.stringContaining(`'${name}' does not exist`),
+    ),
+  );
+});

@@ -1,7 +1,7 @@
-/** templates/wait-for-terraform, while Terraform holds the lock but has changed nothing. */
+/** templates/wait-for-terraform, with the rarer ways to end a command. */
 import { describe, expect, test } from "vitest";
 import type { CdktfTerminal } from "../support/interrupted-cdktf";
-import { DEPLOY, newTerminal, useTerminals } from "./support/terminals";
+import { DEPLOY, emulator, newTerminal, useTerminals } from "./support/terminals";
 
 useTerminals();
 
@@ -43,5 +43,42 @@ describe("at CDKTF's question", () => {
 
     expect(await terminal.exitCode()).toBe(1);
     expect(await terminal.state()).toMatchObject({ isLocked: false });
+  });
+});
+
+describe("during a change", () => {
+  const INTERRUPTED = { resources: ["first", "slow"], isLocked: false };
+
+  test("cdktf deploy: keeps the state after SIGTERM", async () => {
+    const terminal = await newTerminal("S3");
+    await terminal.startAndSuspend(DEPLOY);
+    terminal.terminate("group");
+    await terminal.shows("AbortError");
+    await terminal.resume();
+
+    expect(await terminal.exitCode()).not.toBe(0);
+    expect(await terminal.state()).toEqual(INTERRUPTED);
+  });
+
+  test("cdktf deploy: shows Terraform's advice if it cannot save the state after Ctrl-C", async () => {
+    const terminal = await newTerminal("S3");
+    await terminal.startAndSuspend(DEPLOY);
+    const Bucket = terminal.bucket?.name;
+    await emulator.response("s3", "delete_object", { Bucket, Key: "state.tflock" });
+    await emulator.response("s3", "delete_object", { Bucket, Key: "state" });
+    await emulator.response("s3", "delete_bucket", { Bucket });
+    terminal.pressCtrlC();
+    await terminal.resume();
+
+    await terminal.shows("terraform state push errored.tfstate");
+  });
+
+  test("cdktf deploy: keeps the state if Ctrl-C also ends the reader of its output", async () => {
+    const terminal = await newTerminal();
+    await terminal.startAndSuspend(`${DEPLOY} 2>&1 | tee deploy.log`);
+    terminal.pressCtrlC();
+    await terminal.resume();
+
+    expect(await terminal.state()).toEqual(INTERRUPTED);
   });
 });

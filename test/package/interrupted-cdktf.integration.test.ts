@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { printed } from "../support/aws/shared-steps";
 import { expectCtrlCKeepsState, WAITING } from "../support/interrupted-cdktf";
-import { DEPLOY, emulator, newTerminal, useTerminals } from "./support/terminals";
+import { DEPLOY, newTerminal, useTerminals } from "./support/terminals";
 
 const INTERRUPTED = { resources: ["first", "slow"], isLocked: false };
 
@@ -29,43 +29,10 @@ test("cdktf deploy and destroy: keep the state after Ctrl-C, fail, and start no 
   expect(await terminal.state("base")).toEqual({ resources: ["base"], isLocked: false });
 });
 
-test("cdktf deploy: keeps the state after SIGTERM", async () => {
-  const terminal = await newTerminal("S3");
-  await terminal.startAndSuspend(DEPLOY);
-  terminal.terminate("group");
-  await terminal.shows("AbortError");
-  await terminal.resume();
-
-  expect(await terminal.exitCode()).not.toBe(0);
-  expect(await terminal.state()).toEqual(INTERRUPTED);
-});
-
 test("cdktf deploy: keeps the state if the terminal is closed", async () => {
   const terminal = await newTerminal();
   await terminal.startAndSuspend(DEPLOY);
   terminal.close();
-  await terminal.resume();
-
-  expect(await terminal.state()).toEqual(INTERRUPTED);
-});
-
-test("cdktf deploy: shows Terraform's advice if it cannot save the state after Ctrl-C", async () => {
-  const terminal = await newTerminal("S3");
-  await terminal.startAndSuspend(DEPLOY);
-  const Bucket = terminal.bucket?.name;
-  await emulator.response("s3", "delete_object", { Bucket, Key: "state.tflock" });
-  await emulator.response("s3", "delete_object", { Bucket, Key: "state" });
-  await emulator.response("s3", "delete_bucket", { Bucket });
-  terminal.pressCtrlC();
-  await terminal.resume();
-
-  await terminal.shows("terraform state push errored.tfstate");
-});
-
-test("cdktf deploy: keeps the state if Ctrl-C also ends the reader of its output", async () => {
-  const terminal = await newTerminal();
-  await terminal.startAndSuspend(`${DEPLOY} 2>&1 | tee deploy.log`);
-  terminal.pressCtrlC();
   await terminal.resume();
 
   expect(await terminal.state()).toEqual(INTERRUPTED);

@@ -163,29 +163,6 @@ test("package: the types contain the comments on all keys of a definition", () =
   expect(definitionJsonSchema(join(project, declarations))).toEqual(clusterSchema);
 });
 
-test("package: the types omit internal members, and are complete without them", async () => {
-  await writeFile(
-    join(project, "internal.ts"),
-    `import { parseCluster, type MemberInstance } from "cdktf-etcd";
-     import "cdktf-etcd/discovery";
-     import "cdktf-etcd/operations";
-     import "cdktf-etcd/verification";
-     const { name, stack, stackOption } = parseCluster("name: a", { file: "a.yaml" });
-     declare const member: MemberInstance;
-     console.log(member.volume, member.pendingChanges);\n`,
-  );
-
-  const strict = ["--strict", "--exactOptionalPropertyTypes"];
-  const args = [TSC, "--noEmit", ...strict, "--module", "node16", "--types", "node", "internal.ts"];
-  const { stdout } = await runProgram(process.execPath, args, { cwd: project });
-
-  expect(stdout.match(/^\S+: error .*/gm)).toEqual(
-    ["stack", "stackOption", "pendingChanges"].map((name) =>
-      expect.stringContaining(`'${name}' does not exist`),
-    ),
-  );
-});
-
 test("package: import and require of discovery share the same classes", async () => {
   await writeFile(
     join(project, "discovery.mjs"),

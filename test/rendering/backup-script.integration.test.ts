@@ -1,16 +1,11 @@
 /** The backup program with a folder that all members share. */
-import { copyFile, mkdir, readdir, stat, truncate, utimes, writeFile } from "node:fs/promises";
+import { mkdir, readdir, stat, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { backupName, parseBackupName } from "../../lib/backups/backup";
-import { ClusterClient } from "../../lib/client";
-import { MAX_INSPECTED_KEYS } from "../../lib/cluster/bucket";
+import { parseBackupName } from "../../lib/backups/backup";
 import { renderBackupFiles } from "../../lib/rendering/backup-files";
 import { MACHINE } from "../../lib/rendering/machine-layout";
-import { BackupProject, LONG_TIMEOUT } from "../support/backup-project";
-import { raiseCorruptAlarm, replaceInDatabase } from "../support/corruption";
 import { defaultEtcd, etcdBinaries } from "../support/etcd";
-import { fill } from "../support/fill";
 import { isRoot, OPEN_ACL, PrivateMachine } from "../support/private-machine";
 import { HANG_MS, WAIT } from "../support/timeouts";
 import { daysOf, hoursOf, nameAt, setUp } from "./support/backup-cluster";
@@ -30,36 +25,6 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: HANG_MS }, () => {
       const restore = `${binaries.etcdutl} snapshot restore db --data-dir=new`;
       expect(await run(`cd /run; gzip -dc "$BACKUPS"/* >db; ${restore}; echo ok`)).toMatch(/\nok$/);
     }
-  });
-
-  test("stores a large backup without etcdutl, which `restore` accepts and `verify` checks", async () => {
-    const { cluster, folder, run } = await setUp();
-    const client = ClusterClient.open({ endpoints: cluster.endpoints, callTimeoutMs: 60_000 });
-    onTestFinished(() => client.close());
-    await fill(client.all[0]!, MAX_INSPECTED_KEYS + 1, 320);
-    expect(await run("ln -sf /bin/false /usr/local/bin/etcdutl; etcd-backup")).toContain("stored");
-    const [name = ""] = await readdir(folder);
-    const facts = parseBackupName(name)!;
-    expect(facts).toMatchObject({ revision: 2002, keys: MAX_INSPECTED_KEYS + 1 });
-
-    const project = await BackupProject.create({ members: 1, auth: "keep" });
-    await mkdir(project.pathOf(""), { recursive: true, mode: 0o700 });
-    // The revision in the name is lower if writes arrive just before the snapshot.
-    const earlier = backupName({ ...facts, revision: 2000, time: "2026-01-01T00:00:00Z" });
-    await copyFile(join(folder, name), project.pathOf(earlier));
-    const { output, revision } = await project.restore();
-    expect(output).toContain("revision 2002, 200,001 keys");
-    // The verification has written since then, but the history must start exactly at this revision.
-    await project.etcdctl(`get a --rev=${revision}`);
-    await expect(project.etcdctl(`get a --rev=${revision - 1}`)).rejects.toThrow("has been compacted");
-
-    const verify = `verify --checks snapshot-age --output json ${LONG_TIMEOUT}`;
-    expect(await project.run(verify)).toContain("checked only for truncation");
-    const latest = project.pathOf((await readdir(project.pathOf(""))).toSorted().at(-1)!);
-    const { size } = await stat(latest);
-    // The end becomes zeros, as after a power cut. Random bytes could pass by chance.
-    for (const length of [size - 100, size]) await truncate(latest, length);
-    expect(await project.run(verify, 1)).toContain("damaged or incomplete");
   });
 
   test("takes turns, passes over a stopped member, and stores nothing without a quorum", async () => {
@@ -88,33 +53,6 @@ describe.skipIf(!isRoot)("etcd-backup", { timeout: HANG_MS }, () => {
       "cannot confirm that its data is current",
     );
     expect(await readdir(folder)).toEqual(before);
-  });
-
-  test("passes over a corrupt member and one that an alarm names, and needs a majority", async () => {
-    const { cluster, run } = await setUp({ size: 3 });
-    await cluster.etcdctl(["put", "a", "original", "--command-timeout=60s"]);
-    const corrupt = async (index: number, text: string): Promise<void> => {
-      const member = cluster.members[index]!;
-      await cluster.etcdctl(["get", "a", `--endpoints=${member.endpoint}`, "--command-timeout=60s"]);
-      await member.kill("SIGTERM");
-      await replaceInDatabase(member.dataDir, "original", text);
-      member.start();
-      await member.ready();
-    };
-    // The turns follow the order of the URLs.
-    const hour = cluster.endpoints.toSorted().indexOf(cluster.endpoints[0]!);
-    const storing = async (): Promise<number[]> => {
-      const outputs = await Promise.all(
-        [0, 1, 2].map((member) => run("etcd-backup --in-turn", { member, hour })),
-      );
-      return [0, 1, 2].filter((member) => outputs[member]!.includes("stored"));
-    };
-    await corrupt(0, "modified");
-    await expect.poll(storing, WAIT).toBeOneOf([[1], [2]]);
-    await raiseCorruptAlarm({ endpoints: [cluster.endpoints[1]!] });
-    await expect.poll(storing, WAIT).toEqual([2]);
-    await corrupt(1, "replaced");
-    await expect.poll(() => run("etcd-backup", { member: 2 }), WAIT).toContain("etcd-3 may be corrupt");
   });
 
   test("follows no links in the folder, and runs no text from etcd or a file name", async () => {

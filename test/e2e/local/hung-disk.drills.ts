@@ -1,4 +1,4 @@
-/** Changes while a disk hangs or is slow, with each release. CI has the main cases: hung-disk.integration.test.ts. */
+/** Changes while a disk hangs or is slow, with each release. CI has the main case: hung-disk.integration.test.ts. */
 import { existsSync } from "node:fs";
 import { chmod, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -143,3 +143,20 @@ describe.each(["3.5", "3.6", "3.7"])("etcd %s", { timeout: SLOW_MS }, (minor) =>
     await expectKept(project, "etcd-0");
   });
 });
+
+test(
+  "roll: does not believe a replaced leader whose disk hangs, and restarts only that member",
+  { timeout: SLOW_MS },
+  async () => {
+    const project = await CliProject.create();
+    await project.succeeds("up");
+    const [sick, other] = await leaderFirst(project);
+    const endHang = await hangDisk(project.pid(sick));
+
+    // The requests of the first run make the others elect a new leader.
+    await refuses(project, sick, "roll", other);
+    await refuses(project, sick, "roll", other);
+
+    await stopsSickMember(project, sick, endHang, "roll", sick);
+  },
+);

@@ -1,5 +1,5 @@
 /** `up` and `verify` in rare states of a local cluster. Each test continues where the previous one ended. */
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { CliProject, type CliResult } from "../../support/cli";
@@ -21,6 +21,33 @@ const up = (): Promise<string> => project.succeeds("up");
 
 describe("a local cluster", { timeout: SLOW_MS }, () => {
   stopAfterFailure();
+
+  test("up: does not start a member with a copy of another member's data", async () => {
+    await project.signal("etcd-2", "SIGKILL");
+    const [original, copy] = ["etcd-1", "etcd-2"].map((name) => project.memberFolder(name).dataDir) as [
+      string,
+      string,
+    ];
+    rmSync(copy, { recursive: true });
+    cpSync(original, copy, { recursive: true });
+    const { code, stderr } = await run("up");
+    expect(code).toBe(4);
+    expect(stderr).toContain("etcd-1 and etcd-2 have the same data: one is a copy of the other");
+    const [, command = ""] = /^\s*(mv \S+ \S+)$/m.exec(stderr) ?? [];
+    expect((await project.shell(command)).code).toBe(0);
+    await up();
+    await expectKept(project, "etcd-2");
+  });
+
+  test("roll: restarts a frozen member", async () => {
+    const before = project.pids();
+    await project.signal("etcd-1", "SIGSTOP");
+    const { code, output } = await run("roll", "etcd-1");
+    expect(code, output).toBe(0);
+    expect(output).toContain("etcd-1: restart, as requested");
+    expect(project.pids()).toMatchObject({ "etcd-0": before["etcd-0"], "etcd-2": before["etcd-2"] });
+    expect((await run("roll", "etcd-7")).stderr).toContain("no such member: etcd-7");
+  });
 
   test("up: rejects other peer ports while the members are stopped", async () => {
     await project.succeeds("down");
@@ -87,6 +114,26 @@ describe("a local cluster", { timeout: SLOW_MS }, () => {
       expect(code, output).toBe(0);
     }
     await project.succeeds("verify");
+  });
+
+  test("up: refuses other peer ports, and its advice changes them", async () => {
+    await project.succeeds("etcdctl", "put", "/before", "yes");
+    const [before, port] = [project.pids(), project.firstPort];
+    const edit = { local: { clientPort: port + 1, peerPort: port } };
+    await project.define(edit);
+    const { code, stderr } = await run("up");
+    expect(code, stderr).toBe(2);
+    expect(stderr).toMatch(
+      /cannot be changed\n +undo the edit\n.*backup take.*repeat the edit.*restore --from NAME/,
+    );
+    expect(project.pids()).toEqual(before);
+
+    await project.define();
+    const [, name = ""] = /saved (\S+)/.exec(await project.succeeds("backup", "take"))!;
+    await project.define(edit);
+    await project.succeeds("restore", "--from", name, "--yes");
+    expect(project.running()["etcd-0"]?.peerUrl).toBe(`https://127.0.0.1:${port}`);
+    expect(await project.succeeds("etcdctl", "get", "/before"), "lost write").toContain("yes");
   });
 });
 

@@ -50,7 +50,7 @@ const EDITS: readonly Scenario[] = [
   },
   {
     title: "up: changes nothing without an edit, and gives a member a new name",
-    on: { local: "integration" },
+    on: { local: "drills" },
     from: THREE,
     async run(bed) {
       const { output } = await bed.changesNothing(() => bed.succeeds(bed.up));
@@ -91,7 +91,7 @@ const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "roll: restarts a member, and meanwhile restore, defrag and pki rotate-ca are refused",
-    on: { local: "integration", ssh: ["new cluster", 3] },
+    on: { local: "drills", ssh: ["new cluster", 3] },
     from: THREE,
     async run(bed) {
       const { driver } = bed;

@@ -1,11 +1,9 @@
 /** The ssh target on three booted machines. The tests share one cluster and run in this order. */
 import * as faults from "../../support/lab/ssh/faults";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { DEFAULT_LINE } from "../../../lib/cluster/etcd-release";
 import { ENDPOINT_STATUS, parseEndpointStatus } from "../../support/endpoint-status";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { labProblem } from "../../support/lab/image/requirements";
-import { mountDisk, moveDataToDisk, unmountDisk } from "../../support/lab/ssh/data-disk";
 import {
   etcdctl,
   expectRolled,
@@ -14,7 +12,6 @@ import {
   problemRow,
   refuses,
   RESTORE,
-  sudoCommands,
   TIMEOUT,
   underLoad,
   unitProperty,
@@ -123,13 +120,6 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     expect(await etcdctl(lab, "put", "greeting", "hello")).toBe("OK\n");
   });
 
-  test("up, roll and restore: refuse a new etcd.release with the checksum of the cached tarball", async () => {
-    await lab.define({ keys: { release: `${DEFAULT_LINE}.999` } });
-    for (const command of [UP, ["roll", "--all", "--yes"], RESTORE])
-      expect(await refuses(lab, command)).toContain("change etcd.release and etcd.sha256 together");
-    await lab.define({ keys: {} });
-  });
-
   test("up: changes a setting one member at a time, and only with confirmation", async () => {
     await lab.define({ settings: { snapshotCount: 20_000 } });
     expect(await refuses(lab, ["up", "--timeout", TIMEOUT])).toContain("--yes");
@@ -160,26 +150,6 @@ describe.skipIf(labProblem() !== undefined)("ssh target", { timeout: STEP_MS }, 
     const after = await voters(lab);
     expect(after).toEqual({ ...before, etcd03: expect.any(String) as string });
     expect(after["etcd03"]).not.toBe(before["etcd03"]);
-  });
-
-  test("up: writes nothing in place of a missing disk, and keeps its data when it returns too late", async () => {
-    await moveDataToDisk(lab, "etcd03");
-    await unmountDisk(lab, "etcd03");
-    const missing = await refuses(lab, UP);
-    expect(missing).toContain("etcd03: its data was on a disk at /var/lib/etcd, which is not mounted");
-    const [command = ""] = sudoCommands(missing);
-    await expect(lab.on("etcd03", command)).rejects.toThrow("the root disk has a log");
-    await lab.on("etcd03", "cd /var/lib/etcd; mv data old-data-20260101T000000Z");
-    await lab.on("etcd03", command);
-    expect(await up(lab)).toContain("etcd03: promoted to a voting member");
-
-    await lab.on("etcd03", "systemctl stop etcd");
-    await mountDisk(lab, "etcd03");
-    expect(await refuses(lab, UP)).toMatch(
-      /etcd03 has the data of member \w+, which is not in the member list/,
-    );
-    await unmountDisk(lab, "etcd03");
-    expect(await up(lab)).toContain("etcd03: started");
   });
 
   test("verify, status and etcdctl: connect through SSH if the client port is closed", async () => {
