@@ -68,7 +68,7 @@ jobs:
           git -c user.name=CI -c user.email=ci@example.com commit --allow-empty --all --message "Update the packages"
       - run: .ci/run
         if: ${{ !inputs.drills }}
-      - run: .ci/install && npm run drills -- --shard "$SHARD"
+      - run: .ci/install && npm ci --include=dev && npm run drills -- --shard "$SHARD"
         if: inputs.drills
         env:
           SHARD: ${{ inputs.drills }}
