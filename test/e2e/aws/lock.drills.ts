@@ -1,4 +1,4 @@
-/** The lock in the bucket of a cluster whose members do not respond. The drills have it with running members. */
+/** The lock in the bucket of a cluster whose members do not respond. Other drills have it with running members. */
 import { randomUUID } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
