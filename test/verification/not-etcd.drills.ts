@@ -13,6 +13,7 @@ import {
   silentListener,
   type Listener,
 } from "../support/network/listeners";
+import { UNKNOWN_HOST } from "../support/network/unknown-host";
 import { RawCluster } from "../support/raw-cluster";
 import { temporaryFolder } from "../support/temporary-folder";
 
@@ -59,7 +60,7 @@ test("verify: reports an unreachable cluster if a proxy responds for a private n
   const withCertificate = await listening(gateway(await foreign.issue("proxy")));
   for (const endpoint of [proxy, overHttps(proxy), withCertificate, overHttp(withCertificate)])
     expect(await problemsOf([endpoint]), endpoint).toEqual(["not-etcd", "unreachable"]);
-  expect(await problemsOf([proxy, "http://etcd-1.invalid:2379"])).toEqual([
+  expect(await problemsOf([proxy, `http://${UNKNOWN_HOST}:2379`])).toEqual([
     "not-etcd",
     "unknown-host",
     "unreachable",

@@ -12,6 +12,7 @@ import { renderProgress } from "../../lib/verification/printers/table";
 import { defaultEtcd } from "../support/etcd";
 import { GrpcProxy } from "../support/network/grpc-proxy";
 import { blackHole } from "../support/network/listeners";
+import { UNKNOWN_HOST } from "../support/network/unknown-host";
 import { RawCluster } from "../support/raw-cluster";
 import { check, failedChecks, failures } from "./support/reports";
 
@@ -166,7 +167,7 @@ test("verify: rejects unknown checks and invalid timeouts", async () => {
 test("verify: reports dropped packets as an unreachable cluster only in a private network", async () => {
   const hole = await blackHole();
   try {
-    const options = { ...SHORT, endpoints: [hole.endpoint, "http://etcd-1.invalid:2379"] };
+    const options = { ...SHORT, endpoints: [hole.endpoint, `http://${UNKNOWN_HOST}:2379`] };
     expect((await verify(options)).verdict).toBe("unhealthy");
     expect((await verify({ ...options, privateNetwork: true })).verdict).toBe("unreachable");
     // It stops long before the timeout.

@@ -1,6 +1,7 @@
 import { freePorts } from "../../../support/free-ports";
 import { blackHole, gateway, silentListener, type Listener } from "../../../support/network/listeners";
 import { cutOffFromPeers } from "../../../support/network/packet-filter";
+import { UNKNOWN_HOST } from "../../../support/network/unknown-host";
 import type { RawMember } from "../../../support/raw-cluster";
 import type { Fault } from "../fault";
 import type { ExpectedFinding, InjectedFault } from "../support/findings";
@@ -85,17 +86,16 @@ export const networkFaults: readonly Fault[] = [
   {
     title: "the endpoint's host name does not resolve",
     inject: (setup) =>
-      // This domain is reserved and never resolves: RFC 6761, 6.4.
-      withOtherEndpoint(setup, `${setup.isTls ? "https" : "http"}://etcd-3.invalid:2379`, {
+      withOtherEndpoint(setup, `${setup.isTls ? "https" : "http"}://${UNKNOWN_HOST}:2379`, {
         reason: /^the host name does not resolve$/,
       }),
   },
   {
     title: "there is no route to the endpoint",
     inject: (setup) =>
-      // The discard prefix, to which Linux has no route: RFC 6666.
-      withOtherEndpoint(setup, `${setup.isTls ? "https" : "http"}://[100::1]:2379`, {
-        reason: /^no (?:route|connection)/,
+      // A multicast address: Linux refuses a TCP connection to it with ENETUNREACH, and sends nothing.
+      withOtherEndpoint(setup, `${setup.isTls ? "https" : "http"}://224.0.0.1:2379`, {
+        reason: /^no route to the host$/,
       }),
   },
   {
