@@ -40,7 +40,7 @@ const BY_DEFAULT: readonly Scenario[] = [
   },
   ...([/: started/, /granted the role root/] as const).map((moment): Scenario => ({
     title: `auth: up finishes a first run that was killed at ${moment}, without a question`,
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a"] },
     isNew: true,
     async run(bed) {
@@ -57,7 +57,7 @@ const BY_DEFAULT: readonly Scenario[] = [
   })),
   {
     title: "auth: a new cluster ends closed, even if its first run was killed, and a client has taken root",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a"] },
     isNew: true,
     async run(bed) {
@@ -76,7 +76,7 @@ const BY_DEFAULT: readonly Scenario[] = [
   },
   {
     title: "auth: the check of a first deploy enables it, even if it fails because a member is late",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a", "b", "c"] },
     isNew: true,
     async run(bed) {
@@ -97,7 +97,7 @@ const BY_DEFAULT: readonly Scenario[] = [
   {
     title:
       "auth not set: up asks in an open cluster only for a user, or an application that would be locked out",
-    on: { local: "drills", ssh: ["one member", 7] },
+    on: { local: "integration", ssh: ["one member", 7] },
     from: { members: ["a"], auth: false },
     async run(bed) {
       // An earlier row may have left applications.
@@ -132,7 +132,7 @@ const BY_DEFAULT: readonly Scenario[] = [
   },
   {
     title: "auth not set: restore creates a closed cluster from a snapshot without authentication",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a"], auth: false },
     async run(bed) {
       await bed.stopWriting();
@@ -149,7 +149,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   ...BY_DEFAULT,
   {
     title: "auth: a new cluster has authentication, and a gateway without permissions",
-    on: { local: "drills", ssh: ["three members", 1] },
+    on: { local: "integration", ssh: ["three members", 1] },
     from: { members: ["a", "b", "c"] },
     isNew: true,
     async run(bed) {
@@ -181,7 +181,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: asks on a running cluster, refuses an application's user, and is on after a restore",
-    on: { local: "drills", ssh: ["one member", 6] },
+    on: { local: "integration", ssh: ["one member", 6] },
     from: { members: ["a"], auth: false },
     async run(bed) {
       await run(bed, "pki issue --client shop");
@@ -220,7 +220,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: shows a user that was created after the plan, and only then downloads a second snapshot",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a", "b", "c"], auth: false },
     async run(bed) {
       // Only downloads of at least 1 MB are announced.
@@ -242,7 +242,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   },
   {
     title: "auth: after the loss of pki/, a member's certificate is enough to replace the CAs",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a", "b", "c"], auth: false },
     async run(bed) {
       await bed.stopWriting();
@@ -262,7 +262,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
   {
     title:
       "auth: continues after a kill, stays on with keep or without the line, and is turned off after a question",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a"], auth: false },
     async run(bed) {
       await bed.edit({ auth: true });

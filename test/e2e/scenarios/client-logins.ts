@@ -26,7 +26,7 @@ import {
 const PASSWORDS: readonly Scenario[] = [
   {
     title: "clients: a wrong password blocks new access, but no revocation, and no repair of our own users",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE, clients: { patroni: { ...PATRONI, readWrite: ["/patroni/", "/old/"] } } },
     async run(bed) {
       const password = passwordOf(bed, "patroni");
@@ -47,7 +47,7 @@ const PASSWORDS: readonly Scenario[] = [
   },
   {
     title: "clients: a password is created once, and its file is needed only to create the user",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE, clients: { shop: SHOP } },
     async run(bed) {
       await bed.edit({ clients: { patroni: PATRONI, cart: CART } });
@@ -92,7 +92,7 @@ const PASSWORDS: readonly Scenario[] = [
   },
   {
     title: "clients: a password that does not fit the certificate is refused, and a new name works",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE, clients: { shop: SHOP, patroni: PATRONI } },
     async run(bed) {
       const swapped = { shop: { ...SHOP, password: true }, patroni: { ...PATRONI, password: false } };
@@ -115,7 +115,7 @@ const PASSWORDS: readonly Scenario[] = [
   },
   {
     title: "clients: a password that does not fit the user is refused, and no certificate blocks the remedy",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE },
     async run(bed) {
       // The certificates of these users are on a different machine.
@@ -147,7 +147,7 @@ const PASSWORDS: readonly Scenario[] = [
 const OPEN_CLUSTERS: readonly Scenario[] = [
   {
     title: "clients: an open cluster is closed, but not while a client has a problem",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE, auth: false },
     async run(bed) {
       await run(bed, "pki issue --client web");
@@ -178,7 +178,7 @@ const OPEN_CLUSTERS: readonly Scenario[] = [
   },
   {
     title: "clients: a new cluster keeps no password or role with which a client has taken a declared name",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE, clients: { shop: SHOP, patroni: PATRONI, standby: PATRONI } },
     isNew: true,
     async run(bed) {

@@ -56,7 +56,7 @@ const LIFE_CYCLE: readonly Scenario[] = [
   {
     title:
       "clients: a user of grant is taken over without a denied request, deleted, and restored by an undo",
-    on: { local: "drills", ssh: ["clients", 2], aws: "drills" },
+    on: { local: "integration", ssh: ["clients", 2], aws: "drills" },
     // This deletes the clients of an earlier row.
     from: { members: THREE, clients: {} },
     async run(bed) {
@@ -98,7 +98,7 @@ const LIFE_CYCLE: readonly Scenario[] = [
   },
   {
     title: "clients: only up and the plain roll apply them, and recreate a deleted user only with consent",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: THREE, clients: { shop: SHOP, cart: CART } },
     async run(bed) {
       await bed.stopWriting();
@@ -127,7 +127,7 @@ const LIFE_CYCLE: readonly Scenario[] = [
   },
   {
     title: "clients: a restore applies them only if it brings back the backup's users",
-    on: { local: "drills", ssh: ["clients", 3] },
+    on: { local: "integration", ssh: ["clients", 3] },
     from: { members: THREE, clients: { shop: SHOP, leaver: { readWrite: ["/leaver/"] } } },
     async run(bed) {
       await bed.stopWriting();
@@ -160,7 +160,7 @@ const LIFE_CYCLE: readonly Scenario[] = [
   },
   {
     title: "clients: up finishes a run that was killed among the changes, even after the edit was undone",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE, clients: { shop: SHOP } },
     async run(bed) {
       const names = Array.from({ length: 150 }, (_, index) => `app-${index}`);
@@ -191,7 +191,7 @@ const LIFE_CYCLE: readonly Scenario[] = [
   },
   {
     title: "clients: neither a problem nor a question that cannot be asked keeps a member stopped",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: THREE, clients: { shop: SHOP, patroni: PATRONI } },
     async run(bed) {
       /** Stops one member, and then all. Without a quorum, the plan cannot read the users. */
@@ -218,7 +218,7 @@ const LIFE_CYCLE: readonly Scenario[] = [
 const AUDIT: readonly Scenario[] = [
   {
     title: "clients: verify prints the existing users as entries that pass, and up only warns about them",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE },
     async run(bed) {
       await run(bed, "pki issue --client shop");
@@ -258,7 +258,7 @@ const AUDIT: readonly Scenario[] = [
   },
   {
     title: "clients: without the key, nobody is deleted, and verify warns until the users are gone",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE, clients: { shop: SHOP } },
     async run(bed) {
       const status = await bed.etcdctl("auth status");
@@ -279,7 +279,7 @@ const AUDIT: readonly Scenario[] = [
 const OPEN_WATCHES: readonly Scenario[] = [
   {
     title: "clients: a user that is recreated with less access loses its old watch",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE, clients: { web: APPLICATION } },
     async run(bed) {
       const application = new Application(bed.driver, "web");
@@ -292,7 +292,7 @@ const OPEN_WATCHES: readonly Scenario[] = [
   },
   {
     title: "clients: a deleted entry loses its watch, even if the database is full",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ONE, settings: { quotaBackendBytes: "2MiB" }, clients: { web: APPLICATION } },
     async run(bed) {
       await bed.stopWriting();

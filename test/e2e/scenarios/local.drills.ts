@@ -1,4 +1,4 @@
-/** The rows that CI leaves out, on the local target. */
+/** The local rows that need other etcd versions or large data. */
 import { describe } from "vitest";
 import { localDriver } from "../../support/drivers/local";
 import { rowsOn, testScenarios } from "./scenario";

@@ -8,7 +8,7 @@ import type { Testbed } from "../../support/testbed";
 import type { Scenario } from "./scenario";
 
 const FROM = { members: ["a", "b", "c"], auth: true } as const;
-const EVERYWHERE = { local: "drills", ssh: ["three members", 2], aws: "drills" } as const;
+const EVERYWHERE = { local: "integration", ssh: ["three members", 2], aws: "drills" } as const;
 const PATIENT = ["--call-timeout", "60s"];
 
 const SHOW_USERS = `

@@ -12,7 +12,7 @@ import type { Testbed } from "../../support/testbed";
 import type { Scenario } from "./scenario";
 
 const FROM = { members: ["a", "b", "c"], auth: true } as const;
-const LOCAL_AND_SSH = { local: "drills", ssh: ["three members", 2] } as const;
+const LOCAL_AND_SSH = { local: "integration", ssh: ["three members", 2] } as const;
 const ALL_TARGETS = { ...LOCAL_AND_SSH, aws: "drills" } as const;
 
 /** The output at which a restore is killed, on every target. */

@@ -40,7 +40,7 @@ const fill = (bed: Testbed, megabytes: number): Promise<string> =>
 const EDITS: readonly Scenario[] = [
   {
     title: "up: changes 1 → 3 members",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: ONE,
     async run(bed) {
       await bed.edit(THREE);
@@ -50,7 +50,7 @@ const EDITS: readonly Scenario[] = [
   },
   {
     title: "up: changes nothing without an edit, and gives a member a new name",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: THREE,
     async run(bed) {
       const { output } = await bed.changesNothing(() => bed.succeeds(bed.up));
@@ -67,7 +67,7 @@ const EDITS: readonly Scenario[] = [
 const REFUSALS: readonly Scenario[] = [
   {
     title: "up: refuses a quota below the size of the database",
-    on: { local: "drills", ssh: ["three members", 4] },
+    on: { local: "integration", ssh: ["three members", 4] },
     from: THREE,
     async run(bed) {
       await fill(bed, 20);
@@ -91,7 +91,7 @@ const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "roll: restarts a member, and meanwhile restore, defrag and pki rotate-ca are refused",
-    on: { local: "drills", ssh: ["new cluster", 3] },
+    on: { local: "integration", ssh: ["new cluster", 3] },
     from: THREE,
     async run(bed) {
       const { driver } = bed;
@@ -110,7 +110,7 @@ const REFUSALS: readonly Scenario[] = [
   },
   {
     title: "up: changes 4 → 2 → 1 members; with two, each outage needs --allow-downtime",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a", "b", "c", "d"] },
     async run(bed) {
       await bed.edit({ members: ["a", "b"], settings: { snapshotCount: 5000 } });
@@ -226,10 +226,10 @@ const replacedMember = (title: string, fault: (bed: Testbed) => Promise<void>): 
 });
 
 const REPAIRS: readonly Scenario[] = [
-  { ...undoneEdit("3 → 5 members", THREE.members, ["a", "b", "c", "d", "e"]), on: { local: "drills" } },
+  { ...undoneEdit("3 → 5 members", THREE.members, ["a", "b", "c", "d", "e"]), on: { local: "integration" } },
   {
     ...undoneEdit("a new name for the only member", ["a"], ["a2"]),
-    on: { local: "drills", ssh: ["one member", 3] },
+    on: { local: "integration", ssh: ["one member", 3] },
   },
   {
     ...undoneEdit("a new machine for the only member", ["a"], ["b"]),
@@ -238,7 +238,7 @@ const REPAIRS: readonly Scenario[] = [
   },
   {
     title: "up: starts the last member after 3 → 1 was interrupted, and the cluster was stopped",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: THREE,
     async run(bed) {
       await bed.edit(ONE);
@@ -250,7 +250,7 @@ const REPAIRS: readonly Scenario[] = [
   },
   ...(["up", "down"] as const).map((command): Scenario => ({
     title: `${command}: finds the member that a killed command had just spawned`,
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: ONE,
     isNew: true,
     async run(bed) {
@@ -264,7 +264,7 @@ const REPAIRS: readonly Scenario[] = [
   })),
   {
     title: "up: keeps the data of a first deploy that was killed, if the member gets a new name",
-    on: { local: "drills", ssh: ["one member", 2] },
+    on: { local: "integration", ssh: ["one member", 2] },
     // The client writes before the killed run has enabled authentication.
     from: { ...ONE, auth: true },
     isNew: true,
@@ -295,15 +295,15 @@ const REPAIRS: readonly Scenario[] = [
   },
   {
     ...replacedMember("has lost all its files", ({ driver }) => driver.destroy!("c")),
-    on: { local: "drills" },
+    on: { local: "integration" },
   },
   {
     ...replacedMember("is frozen", ({ driver }) => driver.freeze("c")),
-    on: { local: "drills", ssh: ["three members", 5], aws: ["drills", 1] },
+    on: { local: "integration", ssh: ["three members", 5], aws: ["drills", 1] },
   },
   {
     title: "up: cancels a downgrade that was killed and undone; until then, verify reports it",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: THREE,
     async run(bed) {
       const isEnabled = async () => (await bed.statuses()).some((one) => one.downgradeInfo?.enabled);
@@ -319,7 +319,7 @@ const REPAIRS: readonly Scenario[] = [
   },
   {
     title: "up: waits for the first leader of a cluster with slow elections",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: {
       ...THREE,
       settings: { electionTimeout: "5s", heartbeatInterval: "1s", initialElectionTickAdvance: false },
@@ -331,7 +331,7 @@ const REPAIRS: readonly Scenario[] = [
   },
   {
     title: "up: names the latest backup if the only member's database is empty",
-    on: { local: "drills", ssh: ["one member", 5] },
+    on: { local: "integration", ssh: ["one member", 5] },
     // Without a snapshot of its log, etcd would build the database again.
     from: { ...ONE, settings: { snapshotCount: 1 } },
     async run(bed) {
@@ -353,14 +353,16 @@ const REPAIRS: readonly Scenario[] = [
   },
 ];
 
-export const SCENARIOS: readonly Scenario[] = [
-  ...EDITS,
-  ...REFUSALS,
-  ...RESTORES,
-  ...PREFIX_RESTORES,
-  ...REPAIRS,
-  ...AUTHENTICATION,
-  ...WATCHES,
-  ...CLIENTS,
-  ...CLIENT_LOGINS,
-];
+/** The rows by topic. CI runs the topics side by side, so each needs a file `local/TOPIC.integration.test.ts`. */
+export const TOPICS = {
+  edits: [...EDITS, ...REFUSALS],
+  restore: RESTORES,
+  "restore-prefix": PREFIX_RESTORES,
+  repairs: REPAIRS,
+  authentication: AUTHENTICATION,
+  watches: WATCHES,
+  clients: CLIENTS,
+  "client-logins": CLIENT_LOGINS,
+} satisfies Record<string, readonly Scenario[]>;
+
+export const SCENARIOS: readonly Scenario[] = Object.values(TOPICS).flat();

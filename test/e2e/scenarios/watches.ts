@@ -73,7 +73,7 @@ export const WATCHES: readonly Scenario[] = [
   {
     title:
       "watches: a revocation warns until roll has restarted the member with the watch, and only that one",
-    on: { local: "drills", ssh: ["new cluster", 2] },
+    on: { local: "integration", ssh: ["new cluster", 2] },
     from: { members: ["a", "b", "c"] },
     async run(bed) {
       const [application, revoked] = await revokeWhileWatching(bed, "reader");
@@ -100,7 +100,7 @@ export const WATCHES: readonly Scenario[] = [
   {
     title:
       "watches: up does not restart a member again that it has restarted or started since the revocation",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a", "b", "c"] },
     async run(bed) {
       const allowed = new Application(bed.driver, "operator");
@@ -119,7 +119,7 @@ export const WATCHES: readonly Scenario[] = [
   {
     title:
       "watches: a revocation during the restarts keeps the mark, and a killed roll is finished by the next",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a", "b", "c"] },
     async run(bed) {
       await revokeWhileWatching(bed, "reader");
@@ -137,7 +137,7 @@ export const WATCHES: readonly Scenario[] = [
   },
   {
     title: "watches: roll restarts nobody while a member hangs, and restore and rotate-ca only warn",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a", "b", "c"] },
     async run(bed) {
       await bed.stopWriting();
@@ -166,7 +166,7 @@ export const WATCHES: readonly Scenario[] = [
   },
   {
     title: "watches: a deploy with auth: false leaves authentication on, so it still ends them",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a"] },
     async run(bed) {
       const [application] = await revokeWhileWatching(bed, "reader");
@@ -179,7 +179,7 @@ export const WATCHES: readonly Scenario[] = [
   },
   {
     title: "watches: a full database does not prevent a revocation, and roll --all ends the watch",
-    on: { local: "drills" },
+    on: { local: "integration" },
     from: { members: ["a"], settings: { quotaBackendBytes: "2MiB" } },
     async run(bed) {
       await bed.stopWriting();
@@ -211,7 +211,7 @@ export const WATCHES: readonly Scenario[] = [
   },
   {
     title: "watches: a first up that is killed at random moments ends closed after its advice",
-    on: { local: "drills", ssh: ["killed first run", 1] },
+    on: { local: "integration", ssh: ["killed first run", 1] },
     from: { members: ["a", "b", "c"] },
     isNew: true,
     async run(bed) {
