@@ -141,7 +141,7 @@ describe.skipIf(labProblem() !== undefined)("main path", { timeout: STEP_MS }, (
     );
   });
 
-  // cluster.drills.ts has the other edits that a plan refuses.
+  // cluster.integration.test.ts has the other edits that a plan refuses.
   test("cdktf deploy: is refused if it would delete running members", async () => {
     const before = instanceIds();
     await edit("members", 1);
