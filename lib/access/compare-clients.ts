@@ -278,7 +278,7 @@ function otherRoleSteps({ name, isRoot }: WantedClient, state: ClientsState): Ac
   const others = (state.users.get(name)?.roles ?? []).filter((role) => !kept.includes(role.name));
 
   const steps = others.map(({ name: role }): AccessStep => {
-    // The role that `grant` has created would otherwise give its old access to a later user of this name.
+    // A role with the user's name would otherwise give its old access to a later user of this name.
     const isOwn =
       role === name && [...state.users.values()].filter((user) => hasRole(user, role)).length === 1;
     return isOwn ? deleteRole(name, role) : { user: name, kind: "revoke-role", role, isNeeded: true };

@@ -2,7 +2,7 @@ import { coverAllKeys, type Permission, type Role } from "./permissions";
 import { hasRole, ROOT, type User } from "./users";
 
 /**
- * The most users among which a check or a single grant looks for full access. That takes a request for each user and
+ * The most users among which a check or `grant USER` looks for full access. That takes a request for each user and
  * each role, and etcd commits and logs each of them.
  */
 export const MAX_REVIEWED_USERS = 200;

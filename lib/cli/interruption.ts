@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 /** Commands that can be resumed after Ctrl-C, and therefore print "to continue, run the same command again". */
-const REPEATABLE = ["up", "down", "roll", "defrag", "maintain", "backup", "restore", "pki", "grant"];
+const REPEATABLE = ["up", "down", "roll", "defrag", "maintain", "backup", "restore", "pki"];
 
 /**
  * Returns the default advice to print after Ctrl-C interrupts a CLI command, e.g. "to continue, run the same command

@@ -319,7 +319,7 @@ export const definitionSchema = keys({
    * Up to 500 applications, by name, e.g. `shop: { readWrite: [/shop/], read: [/prices/] }`. An entry can also have
    * `password: true`, and `root: true` instead of prefixes. Each gets a certificate in `pki/`, and a user with exactly
    * this access. Deleting an entry deletes its user. Requires authentication.
-   * @default - a deploy leaves the users of applications as they are, and `cdktf-etcd grant` changes them
+   * @default - a deploy leaves the users of applications as they are
    */
   clients: clientsSchema.optional(),
   /**

@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { entryAdvice, readWrite } from "../../access/client-advice";
+import { hasManagedPki } from "../../cluster/cluster";
 import { untilAborted } from "../../client";
 import { allOf, ExternalError, UsageError } from "../../common/errors";
 import { oneLine, reasonOf } from "../../common/messages";
@@ -177,17 +178,20 @@ async function register(
   });
 }
 
-/** Returns a function that says which entry gives access to a prefix; undefined if the definition has no `clients`. */
+/** Returns a function that says which entry gives access to a prefix; undefined if `clients` cannot give it. */
 async function declarationAdvice(options: ConnectionOptions) {
   const cluster = await selectedDefinition(options);
-  if (cluster?.clients === undefined) return undefined;
+  if (cluster?.tls === undefined || cluster.auth === false) return undefined;
+  const needsPassword = options.user !== undefined;
+  if (needsPassword && !hasManagedPki(cluster)) return undefined;
 
   const { wantedClients } = await import("../../project/clients.js");
   const name = options.user?.split(":")[0] ?? options.client;
   return (prefix: string): string =>
-    entryAdvice(wantedClients(cluster), {
+    entryAdvice(cluster.clients && wantedClients(cluster), {
       name: name ?? "NAME",
       access: readWrite(prefix),
+      needsPassword,
       hasKey: name !== undefined,
     });
 }

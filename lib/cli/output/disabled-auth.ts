@@ -12,11 +12,12 @@ export function warnAboutDisabledAuth(
 ): void {
   const hasClients = expectation?.clients?.declared !== undefined;
   // The outputs may be those of a different project.
-  const isOurs = hasClients || (expectation?.hasManagedPki === true && options.outputsFile === undefined);
+  const isOurs =
+    hasClients || (expectation !== undefined && tls !== undefined && options.outputsFile === undefined);
   const up = isOurs ? commandFor("up") : undefined;
-  const prepare = hasClients
+  const prepare = isOurs
     ? "declare the applications that already use the cluster in clients"
-    : "grant the clients that already use the cluster their permissions";
+    : "create users with etcdctl for the applications that already use the cluster";
   const edit = up === undefined || expectation?.auth === true ? "" : "set auth: true in the definition, and ";
   printWarning({
     message:
