@@ -12,6 +12,7 @@ const layers = [
   "project",
   "changes",
   "backups",
+  "users",
   "constructs",
   "targets",
   "connection",

@@ -25,7 +25,7 @@ import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment } from "../targets/target";
-import { restoredUsers } from "./auth/restored-users";
+import { restoredUsers } from "../users/restored-users";
 import {
   backupOpenOptions,
   connectionTo,

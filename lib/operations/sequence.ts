@@ -4,7 +4,7 @@ import { checkChecksums } from "../binaries/release-tarball";
 import { requireUnblocked } from "../changes/blocked";
 import { inspectData, type DataFindings } from "../changes/data-guard";
 import { requireReachable } from "../changes/unreachable";
-import { refuseClientProblems } from "../project/clients";
+import { refuseClientProblems } from "../users/wanted-clients";
 import { applyQuestion } from "../project/io";
 import { afterFirstDeploy, afterMove } from "./next-steps";
 import { authentication } from "./phases/authentication";

@@ -9,7 +9,7 @@ import { commandFor, quotedCommand } from "../common/advice";
 import { ExternalError, UsageError } from "../common/errors";
 import { counted } from "../common/messages";
 import { printWarning } from "../common/print";
-import { refuseClientProblems } from "../project/clients";
+import { refuseClientProblems } from "../users/wanted-clients";
 import { loadCluster } from "../project/definition-file";
 import { authReminder, uncheckedWarning } from "../project/deploy-warnings";
 import type { Io } from "../project/io";

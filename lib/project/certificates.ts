@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import type { Cluster } from "../cluster/cluster";
-import { pkiLayout } from "../cluster/pki-layout";
+import { pkiLayout, type PkiLayout } from "../cluster/pki-layout";
 import { labelOf, TRAITS } from "../cluster/traits";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
 import { counted } from "../common/messages";
@@ -8,7 +8,6 @@ import type { Progress } from "../common/print";
 import { DAY_MS, humanizeDuration } from "../common/time";
 import { pkiAdvice } from "../pki/advice";
 import type { PkiChange } from "../pki/issue";
-import { lacksCaKey } from "./clients";
 import { loadCluster, type DefinitionOptions } from "./definition-file";
 import { otherClustersHint } from "./not-deployed";
 
@@ -90,6 +89,10 @@ export async function ensureClientCertificates(
   }
   onLine(`${dryRun ? "would create" : "created"} ${count} in ${pki.layout.folder}/clients`);
 }
+
+/** Whether the client CA exists, but its key is on a different machine. */
+export const lacksCaKey = ({ clientCa }: PkiLayout): boolean =>
+  existsSync(clientCa.certFile) && !existsSync(clientCa.keyFile);
 
 /** Whether this is an AWS cluster whose CA certificates are in `pki/` without their private keys, as in CI. */
 function isWithoutCaKeys({ name, target }: Cluster): boolean {

@@ -108,7 +108,7 @@ async function init(options: DefinitionOptions, signal: AbortSignal): Promise<vo
   }
   pkiWarnings(cluster).forEach(printWarning);
 
-  const { refuseClientProblems, wantedClients } = await import("../../project/clients.js");
+  const { refuseClientProblems, wantedClients } = await import("../../users/wanted-clients.js");
   refuseClientProblems(
     wantedClients(cluster).flatMap(({ name, problem }) => (problem ? { name, ...problem } : [])),
   );

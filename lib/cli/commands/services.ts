@@ -185,7 +185,7 @@ async function declarationAdvice(options: ConnectionOptions) {
   const needsPassword = options.user !== undefined;
   if (needsPassword && !hasManagedPki(cluster)) return undefined;
 
-  const { wantedClients } = await import("../../project/clients.js");
+  const { wantedClients } = await import("../../users/wanted-clients.js");
   const name = options.user?.split(":")[0] ?? options.client;
   return (prefix: string): string =>
     entryAdvice(cluster.clients && wantedClients(cluster), {

@@ -4,8 +4,14 @@ import { settle, type ClusterClient } from "../../client";
 import { applyQuestion } from "../../project/io";
 import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
-import { applyAuth, enableUnasked, planAuth, type AuthPlan, type AuthRequest } from "../auth/authentication";
-import { PasswordFinder } from "../auth/passwords";
+import {
+  applyAuth,
+  enableUnasked,
+  planAuth,
+  type AuthPlan,
+  type AuthRequest,
+} from "../../users/authentication";
+import { PasswordFinder } from "../../users/passwords";
 import type { ChangeContext, CheckedSurvey, Phase, PhaseWork } from "./phase";
 
 const NEW_CLUSTER_NOTE = "enable authentication when the members have started";

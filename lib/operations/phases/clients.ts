@@ -12,8 +12,8 @@ import {
   reviewChanges,
   type ClientsPlan,
   type Review,
-} from "../auth/clients";
-import { PasswordFinder } from "../auth/passwords";
+} from "../../users/clients";
+import { PasswordFinder } from "../../users/passwords";
 import { createsCluster } from "./authentication";
 import type { ChangeContext, CheckedSurvey, Phase, PhaseWork, RunState } from "./phase";
 import { asksFor } from "./plan";

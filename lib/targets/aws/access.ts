@@ -1,5 +1,5 @@
 import { isAuthEnabled } from "../../access/users";
-import { compareForDeploy } from "../../changes/client-users";
+import { compareForDeploy } from "../../users/compare-for-deploy";
 import {
   ClusterClient,
   settle,

@@ -8,7 +8,7 @@ import { readWatchMark } from "../../access/watch-mark";
 import type { BackupStore } from "../../backups/backup";
 import { refuseEmptyCluster } from "../../backups/empty-cluster";
 import type { EtcdTools } from "../../binaries/tools";
-import { compareForDeploy } from "../../changes/client-users";
+import { compareForDeploy } from "../../users/compare-for-deploy";
 import { votersOf } from "../../changes/cluster-state";
 import { planSteps } from "../../changes/compare";
 import { settle } from "../../client";

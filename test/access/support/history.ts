@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import type { MemberClient } from "../../../lib/client";
 import { defineCluster } from "../../../lib/cluster/define";
 import type { Clients } from "../../../lib/cluster/definition-clients";
-import { applyClients, reviewChanges, type Review } from "../../../lib/operations/auth/clients";
+import { applyClients, reviewChanges, type Review } from "../../../lib/users/clients";
 import type { AccessLab, HandChange, UserState } from "./access-lab";
 import { allowedBy, markOf, NAMES, REQUESTS, type Edit, type Round } from "./sequences";
 

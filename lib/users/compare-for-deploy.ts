@@ -2,8 +2,8 @@ import { readClients } from "../access/clients";
 import { compareClients, type ClientChange } from "../access/compare-clients";
 import type { MemberClient } from "../client";
 import type { Cluster } from "../cluster/cluster";
-import { wantedClients } from "../project/clients";
-import { managedUsers } from "./member-users";
+import { wantedClients } from "./wanted-clients";
+import { managedUsers } from "../changes/member-users";
 
 /**
  * Compares etcd's users with `clients`, for a deploy that has to run if they differ. Passwords are not tested.

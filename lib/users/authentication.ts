@@ -1,23 +1,23 @@
 /** Plans and applies the key `auth` of the definition, for `up`, `roll`, `restore` and a deploy. */
-import { applySteps, disableAuth, enableAuth } from "../../access/apply";
-import { markedClients } from "../../access/clients";
-import { deleteUser } from "../../access/compare";
-import type { ClientProblem } from "../../access/compare-clients";
-import { permissionTable } from "../../access/permission-table";
-import { isAuthEnabled, readNames, readUsers, ROOT, type User } from "../../access/users";
-import { listOf, OPEN_ACCESS_WARNING } from "../../backups/authentication";
-import { compareAdministrators, managedUsers, type Administrator } from "../../changes/member-users";
-import { untilAccepted } from "../../changes/membership";
-import type { ClusterClient, MemberClient } from "../../client";
-import { hasManagedPki, type Cluster } from "../../cluster/cluster";
-import { OPERATOR } from "../../cluster/pki-layout";
-import { labelOf } from "../../cluster/traits";
-import { commandFor, quotedCommand } from "../../common/advice";
-import { ExternalError, UsageError } from "../../common/errors";
-import { joinAnd } from "../../common/messages";
-import type { Progress } from "../../common/print";
-import { applicationLeaves } from "../../pki/inventory";
-import { planPki, type LeafPlan } from "../../pki/plan";
+import { applySteps, disableAuth, enableAuth } from "../access/apply";
+import { markedClients } from "../access/clients";
+import { deleteUser } from "../access/compare";
+import type { ClientProblem } from "../access/compare-clients";
+import { permissionTable } from "../access/permission-table";
+import { isAuthEnabled, readNames, readUsers, ROOT, type User } from "../access/users";
+import { listOf, OPEN_ACCESS_WARNING } from "../backups/authentication";
+import { compareAdministrators, managedUsers, type Administrator } from "../changes/member-users";
+import { untilAccepted } from "../changes/membership";
+import type { ClusterClient, MemberClient } from "../client";
+import { hasManagedPki, type Cluster } from "../cluster/cluster";
+import { OPERATOR } from "../cluster/pki-layout";
+import { labelOf } from "../cluster/traits";
+import { commandFor, quotedCommand } from "../common/advice";
+import { ExternalError, UsageError } from "../common/errors";
+import { joinAnd } from "../common/messages";
+import type { Progress } from "../common/print";
+import { applicationLeaves } from "../pki/inventory";
+import { planPki, type LeafPlan } from "../pki/plan";
 import { PasswordFinder } from "./passwords";
 
 /**

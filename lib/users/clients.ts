@@ -1,25 +1,25 @@
 /** Plans and applies the key `clients` of the definition, for `up`, `roll`, `restore` and a deploy. */
-import { applyClientChanges } from "../../access/apply";
-import { describeChange } from "../../access/client-words";
-import { readClients, withLogins, type ClientsState, type WantedClient } from "../../access/clients";
+import { applyClientChanges } from "../access/apply";
+import { describeChange } from "../access/client-words";
+import { readClients, withLogins, type ClientsState, type WantedClient } from "../access/clients";
 import {
   compareClients,
   needsConsent,
   type ClientChange,
   type ClientComparison,
   type ClientProblem,
-} from "../../access/compare-clients";
-import { isAuthEnabled, type Login } from "../../access/users";
-import { managedUsers } from "../../changes/member-users";
-import { untilAccepted } from "../../changes/membership";
-import type { ClusterClient, MemberClient } from "../../client";
-import type { Cluster } from "../../cluster/cluster";
-import { TRAITS } from "../../cluster/traits";
-import { counted } from "../../common/messages";
-import type { Progress } from "../../common/print";
-import { ensureClientCertificates } from "../../project/certificates";
-import { wantedClients } from "../../project/clients";
-import { applyQuestion, type Io } from "../../project/io";
+} from "../access/compare-clients";
+import { isAuthEnabled, type Login } from "../access/users";
+import { managedUsers } from "../changes/member-users";
+import { untilAccepted } from "../changes/membership";
+import type { ClusterClient, MemberClient } from "../client";
+import type { Cluster } from "../cluster/cluster";
+import { TRAITS } from "../cluster/traits";
+import { counted } from "../common/messages";
+import type { Progress } from "../common/print";
+import { ensureClientCertificates } from "../project/certificates";
+import { wantedClients } from "./wanted-clients";
+import { applyQuestion, type Io } from "../project/io";
 import { PasswordFinder } from "./passwords";
 
 export interface ClientsRequest {

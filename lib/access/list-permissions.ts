@@ -1,9 +1,9 @@
 /** The command `grant`, which lists the permissions of users. */
-import { MAX_REVIEWED_USERS, usersWithFullAccess } from "../../access/full-access";
-import { readNames, readUsers, type User } from "../../access/users";
-import { readWatchMark } from "../../access/watch-mark";
-import type { ClusterClient } from "../../client";
-import { ExternalError } from "../../common/errors";
+import { MAX_REVIEWED_USERS, usersWithFullAccess } from "./full-access";
+import { readNames, readUsers, type User } from "./users";
+import { readWatchMark } from "./watch-mark";
+import type { ClusterClient } from "../client";
+import { ExternalError } from "../common/errors";
 
 export interface GrantReport {
   readonly isAuthEnabled: boolean;

@@ -1,11 +1,11 @@
-import { isAuthEnabled, readAuthRevision, usersWithPassword } from "../../access/users";
-import { readAuthentication, type Authentication } from "../../backups/auth-buckets";
-import { saveSnapshotOf } from "../../backups/save-snapshot";
-import { temporaryFile, withTemporaryFolder } from "../../backups/snapshot-file";
-import type { MemberClient } from "../../client";
-import { quotedCommand } from "../../common/advice";
-import { ExternalError } from "../../common/errors";
-import type { Progress } from "../../common/print";
+import { isAuthEnabled, readAuthRevision, usersWithPassword } from "../access/users";
+import { readAuthentication, type Authentication } from "../backups/auth-buckets";
+import { saveSnapshotOf } from "../backups/save-snapshot";
+import { temporaryFile, withTemporaryFolder } from "../backups/snapshot-file";
+import type { MemberClient } from "../client";
+import { quotedCommand } from "../common/advice";
+import { ExternalError } from "../common/errors";
+import type { Progress } from "../common/print";
 
 /**
  * Finds out which users have a password. If authentication is off, this downloads a snapshot, because nothing else

@@ -1,24 +1,24 @@
 /** What `restore` does about `auth: true` and `clients`, and about applications that have no user in the backup. */
-import { readWrite } from "../../access/client-advice";
-import { declarationOf } from "../../access/client-words";
-import { markedClients } from "../../access/clients";
-import { etcdctlCommand } from "../../access/commands";
-import { ROOT } from "../../access/users";
-import type { Authentication } from "../../backups/auth-buckets";
-import { isRootIn, listOf } from "../../backups/authentication";
-import type { RestoredUsers } from "../../backups/restore-context";
-import type { BackupContext } from "../../backups/take";
-import { conflictOf, managedUsers, memberUsers, updateUsers } from "../../changes/member-users";
-import type { Cluster } from "../../cluster/cluster";
-import { OPERATOR, pkiLayout } from "../../cluster/pki-layout";
-import { quotedCommand } from "../../common/advice";
-import { CdktfEtcdError, ExternalError, UsageError } from "../../common/errors";
-import { joinAnd, quoteForShell } from "../../common/messages";
-import type { LeafPlan } from "../../pki/plan";
-import { ignoreOwnError } from "../../project/definition-file";
+import { readWrite } from "../access/client-advice";
+import { declarationOf } from "../access/client-words";
+import { markedClients } from "../access/clients";
+import { etcdctlCommand } from "../access/commands";
+import { ROOT } from "../access/users";
+import type { Authentication } from "../backups/auth-buckets";
+import { isRootIn, listOf } from "../backups/authentication";
+import type { RestoredUsers } from "../backups/restore-context";
+import type { BackupContext } from "../backups/take";
+import { conflictOf, managedUsers, memberUsers, updateUsers } from "../changes/member-users";
+import type { Cluster } from "../cluster/cluster";
+import { OPERATOR, pkiLayout } from "../cluster/pki-layout";
+import { quotedCommand } from "../common/advice";
+import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
+import { joinAnd, quoteForShell } from "../common/messages";
+import type { LeafPlan } from "../pki/plan";
+import { ignoreOwnError } from "../project/definition-file";
 import { applyAuth, lockedOut, lockoutWarning, type AuthRequest } from "./authentication";
 import { applyClients, reviewChanges } from "./clients";
-import { listPermissions, type GrantReport } from "./grant";
+import { listPermissions, type GrantReport } from "../access/list-permissions";
 
 /**
  * Warning that clients that log in with a password must restart after a restore. Their requests hang otherwise, because

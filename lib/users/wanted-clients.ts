@@ -11,7 +11,8 @@ import type { ClientDefinition } from "../cluster/definition-clients";
 import { pkiLayout, type PkiLayout } from "../cluster/pki-layout";
 import { CdktfEtcdError, UsageError, type Diagnostic } from "../common/errors";
 import { clientLeaf } from "../pki/inventory";
-import { readPassword } from "./credentials";
+import { lacksCaKey } from "../project/certificates";
+import { readPassword } from "../project/credentials";
 
 /**
  * Returns the clients that a definition declares. A problem with a client's files does not throw, because it must not
@@ -35,10 +36,6 @@ export function wantedClients(cluster: Cluster, isPreview = false): WantedClient
     return password ? { ...client, ...passwordOf(name, layout, canIssue) } : client;
   });
 }
-
-/** Whether the client CA exists, but its key is on a different machine. */
-export const lacksCaKey = ({ clientCa }: PkiLayout): boolean =>
-  existsSync(clientCa.certFile) && !existsSync(clientCa.keyFile);
 
 function permissionsOf({ read = [], readWrite = [] }: ClientDefinition): Permission[] {
   const writable = new Set(readWrite.map(parsePrefix));
