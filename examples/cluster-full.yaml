@@ -659,7 +659,7 @@ aws:
 # Up to 500 applications, by name, e.g. `shop: { readWrite: [/shop/], read: [/prices/] }`. An entry can also
 # have `password: true`, and `root: true` instead of prefixes. Each gets a certificate in `pki/`, and a user
 # with exactly this access. Deleting an entry deletes its user. Requires authentication.
-# Default: a deploy leaves the users of applications as they are, and `cdktf-etcd grant` changes them
+# Default: a deploy leaves the users of applications as they are
 # clients:
 
 # Ends `cdktf deploy` and `up` with a health check, which fails if the cluster is unhealthy or unreachable. The
