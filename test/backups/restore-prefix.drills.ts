@@ -15,7 +15,7 @@ const INTERRUPTED_CLI = [process.execPath, CLI[0], join(__dirname, "../support/i
 const SHOP = { "/shop/a": "1", "/shop/b": "2" };
 
 describe("selection", () => {
-  test("restore --prefix: follows the rule of grant, even with several prefixes", async () => {
+  test("restore --prefix: reads prefixes as clients does, even with several prefixes", async () => {
     const cluster = await PrefixProject.start({ tls: false });
     const keys = {
       ...SHOP,

@@ -7,6 +7,7 @@ import { EXIT } from "../../lib/cli/exit-codes";
 import { ClusterClient } from "../../lib/client";
 import { databaseIn } from "../../lib/targets/local/process/member-folder";
 import { BackupProject, LONG_TIMEOUT, optionsAfter } from "../support/backup-project";
+import { userCommands } from "../support/manual-users";
 import { succeeds } from "../support/succeeds";
 import { HANG_MS, LONG_MS } from "../support/timeouts";
 import {
@@ -22,10 +23,11 @@ describe("restore: users", { timeout: LONG_MS }, () => {
     const project = await BackupProject.create({ members: 5, tls: false });
     await project.run("up");
     for (const line of ["user add root:old", "put /app/a 1", "auth enable"]) await project.etcdctl(line);
-    await project.cli.write("password", "secret");
-    await project.run("grant shop --prefix /app/ --read --write --password-file password --user root:old");
+    for (const words of userCommands("shop", { readWrite: ["/app/"], password: "secret" })) {
+      await project.etcdctl(`${words.join(" ")} --user root:old`);
+    }
     await project.take(`--user root:old ${LONG_TIMEOUT}`);
-    await project.run("grant shop --prefix /app/ --write --revoke --user root:old");
+    await project.etcdctl("role grant-permission shop read /app/ --prefix --user root:old");
     await project.cli.shell("echo new | $CLI etcdctl --user root:old user passwd root --interactive=false");
 
     const killed = await killRestore(project, "moved its data", "--user root:new");

@@ -4,7 +4,7 @@ import { medianTimes, row, type Command } from "./measure";
 
 const USERS = [100, 1000];
 
-/** Compares `grant` with the calls of etcdctl that make the same changes, or list the same permissions. */
+/** Compares `grant` with the calls of etcdctl that list the same permissions. */
 export async function benchGrant(rounds: number): Promise<string[][]> {
   const rows: string[][] = [];
   for (const users of USERS) {
@@ -16,7 +16,7 @@ export async function benchGrant(rounds: number): Promise<string[][]> {
   return rows;
 }
 
-/** Creates users as `grant` does, each with its own role and prefix. */
+/** Creates users, each with its own role and prefix. */
 async function addUsers(member: MemberClient, count: number): Promise<void> {
   const names = Array.from({ length: count }, (_, index) => `app-${index}`);
   // The roles come first, because etcd reads the permissions of all users again after each change.
@@ -32,40 +32,15 @@ async function addUsers(member: MemberClient, count: number): Promise<void> {
 }
 
 function compare({ cli, etcdctl }: LocalCluster, users: number, rounds: number): string[][] {
-  const theirs = {
-    create: [
-      etcdctl("role add theirs"),
-      etcdctl("role grant-permission theirs readwrite /a/ --prefix"),
-      etcdctl("user add theirs --no-password"),
-      etcdctl("user grant-role theirs theirs"),
-    ],
-    extend: etcdctl("role grant-permission theirs read /b/ --prefix"),
-    list: etcdctl("user list"),
-    show: etcdctl("user get theirs --detail"),
-  };
-  const ours = {
-    create: cli("grant ours --prefix /a/ --read --write"),
-    extend: cli("grant ours --prefix /b/ --read"),
-    list: cli("grant"),
-    verify: cli("verify"),
-    up: cli("up"),
-  };
-  const cleanUp = ["theirs", "ours"].flatMap((name) => [
-    etcdctl(`user delete ${name}`),
-    etcdctl(`role delete ${name}`),
-  ]);
+  const theirs = { list: etcdctl("user list"), show: etcdctl("user get app-0 --detail") };
+  const ours = { list: cli("grant"), verify: cli("verify"), up: cli("up") };
 
-  const times = medianTimes([...Object.values(theirs).flat(), ...Object.values(ours), ...cleanUp], rounds);
-  const of = (...commands: Command[]): number =>
-    commands.reduce((sum, { label }) => sum + times.get(label)!, 0);
-  const pair = (job: string, tookMs: number, own: Command): string[][] => [
-    row(`${users} users, ${job}`, tookMs),
-    row("– grant", of(own), { label: "etcdctl", tookMs }),
-  ];
+  const times = medianTimes([...Object.values(theirs), ...Object.values(ours)], rounds);
+  const of = ({ label }: Command): number => times.get(label)!;
+  const tookMs = of(theirs.list) + users * of(theirs.show);
   return [
-    ...pair("a new user: 4 calls of etcdctl", of(...theirs.create), ours.create),
-    ...pair("a second prefix: 1 call of etcdctl", of(theirs.extend), ours.extend),
-    ...pair(`the list: ${users + 1} calls of etcdctl`, of(theirs.list) + users * of(theirs.show), ours.list),
+    row(`${users} users, the list: ${users + 1} calls of etcdctl`, tookMs),
+    row("– grant", of(ours.list), { label: "etcdctl", tookMs }),
     row(`${users} users: verify`, of(ours.verify)),
     row(`${users} users: up, no changes`, of(ours.up)),
   ];

@@ -1,6 +1,7 @@
 /** Commands in advice select the cluster of the run that prints them. */
 import { writeFileSync } from "node:fs";
 import { beforeEach, expect, test, vi } from "vitest";
+import { commandFor, withSelector } from "../../lib/common/advice";
 import { restore } from "../../lib/operations";
 import { cli, inEmptyFolder } from "../support/in-process";
 
@@ -43,9 +44,9 @@ test.each(["ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV"])(
   },
 );
 
-test("advice: has the user, but not the password", async () => {
-  const { stderr } = await cli("grant", "app", "--read", "--user", "root:secret");
-  expect(stderr).toContain("cdktf-etcd grant --user root my-app");
+test("advice: has the user, but not the password", () => {
+  const command = withSelector({ user: "root:secret" }, () => commandFor("grant"));
+  expect(command).toBe("cdktf-etcd grant --user root");
 });
 
 test.each([

@@ -1,11 +1,12 @@
 /** Authentication and the configuration of applications. `test/e2e/applications` runs the applications themselves. */
 import { X509Certificate } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { parse } from "yaml";
+import { parse, stringify } from "yaml";
 import { readEnvFile } from "../../lib/rendering/parse-env-file";
 import { CliProject, STACK } from "../support/cli";
+import { userCommands, type ManualUser } from "../support/manual-users";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS } from "../support/timeouts";
 
@@ -23,10 +24,25 @@ const read = (file: string): string => readFileSync(join(project.folder, "pki/e2
 
 /** Runs the indented commands in a message. There is no terminal for the question of `up`. */
 async function follow(message: string): Promise<void> {
-  const commands = message.match(/(?<=^ +)(cdktf-etcd |\(umask ).*/gm) ?? expect.fail(message);
+  const commands = message.match(/(?<=^ +)cdktf-etcd .*/gm) ?? expect.fail(message);
   const script = commands.join("\n").replaceAll("cdktf-etcd ", "$CLI ").replace(/ up$/, " up --yes");
   const { code, output } = await project.shell(`set -e\n${script}`);
   expect(code, output).toBe(0);
+}
+
+async function addUser(name: string, user: ManualUser): Promise<void> {
+  for (const words of userCommands(name, user)) await project.succeeds("etcdctl", ...words);
+}
+
+const declared: Record<string, object> = {};
+
+/** Applies the entries in a message, and the earlier ones. Then it removes `clients`, which these tests are without. */
+async function declare(message: string): Promise<void> {
+  const entries = message.match(/[\w-]+: \{ .* \}/g) ?? expect.fail(message);
+  Object.assign(declared, parse(entries.join("\n").replace("/SCOPE/", "/db/")));
+  appendFileSync(join(project.folder, "cluster.yaml"), stringify({ clients: declared }));
+  await run("up --yes");
+  await project.define({ members: 1, auth: true });
 }
 
 const ISSUE = "pki issue --client web --no-common-name";
@@ -48,13 +64,10 @@ describe("with auth: true", () => {
     expect(await fails("pki issue --client operator --no-common-name")).toContain("log in with");
   });
 
-  test("connect: names the commands that Kubernetes needs, then prints its sections", async () => {
+  test("connect: names the entry that Kubernetes needs, then prints its sections", async () => {
     expect(await fails("connect --output kubeadm")).toContain("use --client kube-apiserver");
     const connect = "connect --client kube-apiserver --output";
-    await run("etcdctl user add kube-apiserver:planted");
-    const refusal = await fails("grant kube-apiserver --root");
-    await run(/`cdktf-etcd (.*)`/.exec(refusal)?.[1] ?? expect.fail(refusal));
-    await follow(await fails(`${connect} kubeadm`));
+    await declare(await fails(`${connect} kubeadm`));
     for (const format of ["kubeadm", "kube-apiserver", "k3s"]) {
       const { output } = await run(`${connect} ${format}`);
       expect(
@@ -65,12 +78,14 @@ describe("with auth: true", () => {
     await run("verify --checks full-access --strict");
   });
 
-  test("connect: replaces Patroni's ordinary certificate and user, and prints the password", async () => {
-    await run("pki issue --client patroni");
-    await run("grant patroni --prefix /service/db/ --read --write");
-    for (const user of ["operator", "kube-apiserver"])
-      expect(await fails(`${PATRONI} --user ${user}`)).not.toContain("user delete");
-    await follow(await fails(PATRONI));
+  test("connect: advises a new name instead of an ordinary certificate, and prints Patroni's password", async () => {
+    await run("pki issue --client ordinary");
+    await addUser("ordinary", { readWrite: ["/service/db/"] });
+    const advice = await fails("connect --client ordinary --output patroni");
+    expect(advice).toContain("use a new name");
+    await declare(advice.replace("NEW-NAME", "patroni"));
+    await project.shell("rm pki/e2e.local/clients/ordinary.*");
+
     const password = read("clients/patroni.password").trim();
     const { stdout, stderr } = await run(PATRONI);
     expect(stderr).toBe("");
@@ -78,8 +93,8 @@ describe("with auth: true", () => {
     expect(parse(stdout)).toMatchObject({
       etcd3: { hosts: [`127.0.0.1:${project.firstPort}`], protocol: "https", username: "patroni", password },
     });
-    await run("grant patroni --prefix /service/db/ --write --revoke");
-    await follow((await run(PATRONI)).stderr.replace("/SCOPE/", "/db/"));
+    await run("etcdctl role grant-permission cdktf-etcd:patroni read /service/db/ --prefix");
+    await declare((await run(PATRONI)).stderr);
     expect((await run(PATRONI)).stderr).toBe("");
   });
 
@@ -129,14 +144,16 @@ describe("with auth: true", () => {
     return `restore --yes --with-users --from ${name}`;
   }
 
-  test("restore: ends with the commands that give the applications their access back", async () => {
-    await follow((await run("restore --yes --with-users")).stdout);
+  test("restore: ends with the entries that give the applications their access back", async () => {
+    const { stdout } = await run("restore --yes --with-users");
+    expect(stdout).toContain('patroni: { readWrite: ["/service/db/"], password: true }');
+    await declare(stdout);
     expect((await run(PATRONI)).stderr).toBe("");
     expect((await run("connect --client kube-apiserver --output k3s")).stderr).toBe("");
   });
 
   test("verify and pki issue: detect a gateway that runs requests as the member's user", async () => {
-    await run("grant etcd-0 --root");
+    await addUser("etcd-0", { root: true });
     const env = Object.fromEntries(readEnvFile(project.memberFolder("etcd-0").envFile)!);
     await project.signal("etcd-0", "SIGKILL");
     const unsafe = project.startProgram([project.etcd.etcd], {
@@ -156,12 +173,10 @@ describe("with auth: true", () => {
 
   test("up and roll: show the other users and ask before they enable authentication, even in a stopped cluster", async () => {
     await run("etcdctl auth disable");
-    await run("grant web --prefix /web/ --read --write");
+    await addUser("web", { readWrite: ["/web/"] });
     expect((await run("connect --client web --output patroni")).stderr).toContain(
       "needs a user with a password",
     );
-    expect(await fails("grant patroni --prefix /service/db/ --write --revoke")).toContain("role is changed");
-    await follow((await run(PATRONI)).stderr.replace("/SCOPE/", "/db/"));
     await run("etcdctl user add app:planted");
     await run("etcdctl user grant-role app web");
     const users =
@@ -175,8 +190,8 @@ describe("with auth: true", () => {
     await run("etcdctl user delete app");
   });
 
-  test("restore: its advice replaces a user that lacks a password, and deletes that of a removed member", async () => {
-    for (const name of ["etcd-9", "admin"]) await run(`grant ${name} --root`);
+  test("restore: warns about a user that lacks a password, and its advice deletes that of a removed member", async () => {
+    for (const name of ["etcd-9", "admin"]) await addUser(name, { root: true });
     const restore = await takeBackup();
     await run("etcdctl user delete etcd-9");
     const { stdout } = await run(restore);
@@ -186,7 +201,6 @@ describe("with auth: true", () => {
     expect((await run("grant")).stdout).toContain(
       "full access: admin, etcd-0, kube-apiserver, operator and root",
     );
-    await run(`etcdctl --client web --user web:${read("clients/web.password").trim()} put /web/a 1`);
   });
 
   test("up and restore: refuse a user root with a password, and their advice replaces it", async () => {

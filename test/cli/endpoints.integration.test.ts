@@ -290,9 +290,8 @@ describe("--outputs-file", () => {
 
   test("is in the commands that grant recommends, so that they change the same cluster", async () => {
     const path = file({ a: output(outputs("local", endpoint)) });
-    const allowed = ["grant", "my-app", "--prefix", "/a/", "--read"];
     const recommended = async (...options: string[]): Promise<string> =>
-      (await cli(...allowed, ...options)).stderr.split("\n").at(-2)!.trim();
+      (await cli("grant", ...options)).stderr.split("\n").at(-2)!.trim();
     expect(await recommended("--outputs-file", path)).toBe(
       "cdktf-etcd etcdctl --outputs-file out.json auth enable",
     );

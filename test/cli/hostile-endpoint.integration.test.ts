@@ -49,7 +49,7 @@ test.each([
   ...formats.map((format) => `verify --output ${format}`),
   "verify --wait 1s",
   "grant",
-  "grant my-app --all-keys --read",
+  "grant my-app",
   "services list",
 ])("%s: escapes the error messages of the server", async (command) => {
   const result = await cli(...command.split(" "), "--endpoints", failing.endpoint, "--call-timeout", "20s");

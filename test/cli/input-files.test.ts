@@ -2,13 +2,12 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { appendFileSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { beforeEach, describe, expect, test } from "vitest";
+import { parse } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { pkiLayout } from "../../lib/cluster/pki-layout";
 import { TestAuthority } from "../support/certificates";
 import { CLI, STACK } from "../support/cli";
-import { defaultEtcd } from "../support/etcd";
 import { cli, inEmptyFolder, writeState } from "../support/in-process";
-import { RawCluster } from "../support/raw-cluster";
 
 beforeEach(() => void inEmptyFolder());
 
@@ -21,7 +20,7 @@ const READERS = {
   "--cluster": "render etcd-0 --cluster input",
   "ssh.membersFrom": "render one",
   "--outputs-file": "status --outputs-file input",
-  "--password-file": `grant app --all-keys --read --password-file input ${NOWHERE}`,
+  "--password-file": `connect --output patroni --user app --password-file input ${NOWHERE}`,
 };
 
 async function run(command: string, input?: string | Buffer) {
@@ -122,20 +121,13 @@ test("status: names the peer CA in pki/ if etcd cannot read it", async () => {
   expect((await cli("status")).stderr).toContain(`${peerCa.certFile} has a block in line`);
 });
 
-test("--password-file: sets the password that an editor shows", async ({ onTestFinished }) => {
-  const cluster = await RawCluster.start({ binaries: await defaultEtcd(), size: 1 });
-  onTestFinished(() => cluster.stop());
-  const files = { notepad: `${BOM}sécret\r\n`, mac: "sécret\r" };
-  const options = `--all-keys --read --password-file input --call-timeout 20s --endpoints ${cluster.endpoints[0]}`;
-  for (const [user, input] of Object.entries(files)) {
-    expect((await run(`grant ${user} ${options}`, input)).code).toBe(EXIT.ok);
-  }
-
-  await cluster.etcdctl(["user", "add", "root:root"]);
-  await cluster.etcdctl(["auth", "enable"]);
-  for (const user of Object.keys(files)) await cluster.etcdctl(["get", "a", `--user=${user}:sécret`]);
-  await expect(cluster.etcdctl(["get", "a", "--user=mac:secret"])).rejects.toThrow("authentication failed");
-});
+test.each([`${BOM}sécret\r\n`, "sécret\r"])(
+  "--password-file: reads the password that an editor shows in %j",
+  async (input) => {
+    const { stdout, stderr } = await run(READERS["--password-file"], input);
+    expect(parse(stdout), stderr).toMatchObject({ etcd3: { password: "sécret" } });
+  },
+);
 
 describe("a second CA in a PEM file", () => {
   const COMMAND = `services list --cacert input ${NOWHERE}`;

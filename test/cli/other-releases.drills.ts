@@ -3,6 +3,7 @@ import { expect, inject, onTestFinished, test } from "vitest";
 import { backupMachine } from "../support/backup-machine";
 import { etcdBinaries, etcdOfRelease, olderEtcd, RELEASES, type TestEtcd } from "../support/etcd";
 import { cli, type InProcessResult } from "../support/in-process";
+import { userCommands } from "../support/manual-users";
 import { RawCluster } from "../support/raw-cluster";
 import { temporaryFolder } from "../support/temporary-folder";
 
@@ -25,8 +26,8 @@ test.each<[string, () => Promise<TestEtcd | undefined>]>([
 
   await cluster.etcdctl(["put", "/micro/login/a", '{"endpoint":"http://a"}']);
   expect((await run("services list login")).stdout).toContain("http://a");
-  const granted = await run("grant my-app", "--prefix", "/a/", "--read");
-  expect(granted.stdout).toContain("my-app  my-app  read    /a/*\n");
+  for (const words of userCommands("my-app", { read: ["/a/"] })) await cluster.etcdctl(words);
+  expect((await run("grant my-app")).stdout).toContain("my-app  my-app  read    /a/*\n");
 });
 
 test.each(RELEASES)("etcd-backup: stores a backup that etcd %s can restore", async (release) => {

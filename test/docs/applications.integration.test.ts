@@ -98,16 +98,6 @@ describe("docs/applications.md", { timeout: HANG_MS }, () => {
     await follow(project, ...remedy.map((line) => line.replace("cdktf-etcd ", "$CLI ")));
   });
 
-  test("without clients: grant adds an application, and the next block removes it", async () => {
-    const [add = "", remove = ""] = blocksOf("Without `clients`", "sh");
-    const added = await follow(project, add);
-    expect(added).toContain("legacy  legacy  read and write  /legacy/*");
-    expect(added).toContain("users with full access: early, operator and root\n");
-
-    await follow(project, remove);
-    expect((await project.etcdctl(["user", "list"])).stdout).not.toContain("legacy");
-  });
-
   test("clients: an application can access only its own keys", async () => {
     await declare(project, { ...clientsOf("Give an application access"), ...clientsOf("The HTTP gateway") });
     const output = await follow(project, ...blocksOf("Give an application access", "sh"));

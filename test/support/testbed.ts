@@ -5,6 +5,7 @@ import { expect, vi } from "vitest";
 import type { Clients } from "../../lib/cluster/definition-clients";
 import type { SettingsInput } from "../../lib/cluster/settings";
 import { TRAITS } from "../../lib/cluster/traits";
+import { singleQuoted } from "../../lib/common/messages";
 import type { Changes } from "../../lib/operations/phases/plan";
 import { endGroup, type CliResult, type RunningCli } from "./captured-program";
 import { CLI, STACK } from "./cli";
@@ -12,6 +13,7 @@ import type { Definition, Driver, Member } from "./drivers/driver";
 import { defaultEtcd, etcdOfRelease } from "./etcd";
 import { printed } from "./lab/ssh/expectations";
 import { WriteLoad } from "./load/write-load";
+import { userCommands, type ManualUser } from "./manual-users";
 import { expectSuccess, succeeds } from "./succeeds";
 import { SLOW_MS } from "./timeouts";
 
@@ -162,6 +164,11 @@ export class Testbed {
   /** Runs etcd's own etcdctl until it succeeds. @returns the standard output */
   etcdctl(args: string): Promise<string> {
     return vi.waitFor(() => this.shell(`etcdctl ${args}`), WAIT);
+  }
+
+  /** Creates a user with etcdctl, so that no definition declares it. */
+  async addUser(name: string, user: ManualUser): Promise<void> {
+    for (const words of userCommands(name, user)) await this.etcdctl(words.map(singleQuoted).join(" "));
   }
 
   /** Runs shell commands in which `etcdctl` connects to the defined members. @returns the standard output */

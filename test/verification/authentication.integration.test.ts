@@ -76,10 +76,15 @@ test("full-access: names users with the role root, or with write access to all k
   expect(check(await verifyAs(root), "full-access").outcome).toBe("passed");
 });
 
-test("authentication: the commands in the remedy grant the missing permissions", async () => {
+test("authentication: the command in the remedy grants the missing permissions", async () => {
   const refused = await verifyAs(app);
   expect(failedChecks(refused)).toEqual(["authentication"]);
-  await follow(check(refused, "authentication").results[0]?.remedy);
+  const { remedy = "" } = check(refused, "authentication").results[0] ?? {};
+  const [, command = ""] = /`etcdctl ([^`]+)`/.exec(remedy) ?? expect.fail(remedy);
+  for (const line of ["role add ROLE", "user grant-role app ROLE", command]) {
+    await cluster.etcdctl([asRoot, ...line.split(" ")]);
+  }
+
   const allowed = await verifyAs(app);
   expect(failedChecks(allowed)).toEqual([]);
   expect(check(allowed, "write-read").outcome).toBe("passed");

@@ -10,6 +10,7 @@ import { tarballName } from "../../lib/cluster/etcd-release";
 import { pkiLayout } from "../../lib/cluster/pki-layout";
 import { CliProject } from "../support/cli";
 import { etcdOfRelease, newestRelease, RELEASES } from "../support/etcd";
+import { userCommands } from "../support/manual-users";
 import { releaseServer } from "../support/release-server";
 import { succeeds } from "../support/succeeds";
 import { STEP_MS } from "../support/timeouts";
@@ -20,7 +21,7 @@ const WARNING = "lets users act beyond their permissions";
 async function deploy(project: CliProject): Promise<void> {
   await project.succeeds("up");
   await project.succeeds("pki", "issue", "--client", "app");
-  await project.succeeds("grant", "app", "--prefix", "/app/", "--read");
+  for (const words of userCommands("app", { read: ["/app/"] })) await project.succeeds("etcdctl", ...words);
   for (const key of ["/app/a", "/other/secret"]) await project.succeeds("etcdctl", "put", key, "value");
 }
 

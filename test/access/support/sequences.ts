@@ -82,7 +82,7 @@ const permission = record({
   range: fc.constantFrom(...RANGES),
 });
 
-/** A role that is shared, or has the name of a user, as `grant` creates it. */
+/** A role that is shared, or has the name of a user. */
 const plainRole = fc.constantFrom("shared", ...NAMES);
 const user = fc.constantFrom(...NAMES);
 

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { parse, stringify } from "yaml";
 import { EXIT } from "../../../lib/cli/exit-codes";
-import { outputsFile } from "../../../lib/project/local-record";
 import { CliProject } from "../../support/cli";
 import { cli, inEmptyFolder } from "../../support/in-process";
 import { stopAfterFailure } from "../../support/stop-after-failure";
@@ -57,36 +56,6 @@ test("grant: lists the users, and names the definition", async () => {
   expect(await run("grant")).toMatch(/shop .*\/shop\/\*[^]*declared under clients in cluster\.yaml\n$/);
   expect(JSON.parse(await run("grant web --output json"))).toMatchObject({ declaredIn: "cluster.yaml" });
   expect(await run("grant new", EXIT.external)).toContain('write `new: { readWrite: ["/PREFIX/"] }`');
-});
-
-test("grant: changes nothing, even with endpoints, or with an invalid or missing definition", async () => {
-  const before = await run("grant");
-  const grant = "grant new --prefix /a/ --read";
-  expect(await refused(grant)).toContain('`new: { read: ["/a/"] }`');
-
-  const tls = `--cacert pki/e2e.local/client-ca.crt --cert ${FILES}/operator.crt --key ${FILES}/operator.key`;
-  expect(await refused(`${grant} --endpoints ${project.endpoints(1).join()} ${tls}`)).toContain(
-    "has declared users",
-  );
-
-  const value: unknown = JSON.parse(readFileSync(outputsFile(project.stateDir), "utf8"));
-  await project.write("outputs.json", JSON.stringify({ etcd: { value } }));
-  await project.write("cluster.yaml", `${definition}clients:\n  shop: {}\n`);
-  for (const line of [grant, `${grant} --outputs-file outputs.json`]) {
-    expect(await refused(line)).toContain("has no access");
-  }
-  renameSync("cluster.yaml", "invalid.yaml");
-  expect(await refused(`${grant} --outputs-file outputs.json`)).toContain("has declared users");
-
-  await declare();
-  expect(await run("grant")).toBe(before);
-});
-
-test("grant: changes users if the definition no longer has clients", async () => {
-  await project.write("cluster.yaml", definition);
-  expect(await run("grant old --prefix /old/ --read")).not.toContain("declared");
-  await project.etcdctl(["user", "delete", "old"]);
-  await declare();
 });
 
 test("connect: names the password file, and prints the password only for Patroni", async () => {

@@ -1,4 +1,3 @@
-import { writeFileSync } from "node:fs";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { EXIT } from "../../../lib/cli/exit-codes";
 import { ClusterClient } from "../../../lib/client";
@@ -29,7 +28,6 @@ describe("grant among more than 200 users", () => {
 
   /** Runs `grant` with two endpoints, and counts how often it reads a user. */
   const grant = async (line: string): Promise<InProcessResult & { userReads: number }> => {
-    writeFileSync("password", "secret");
     const proxies = [await GrpcProxy.to(cluster.endpoints[0]!), await GrpcProxy.to(cluster.endpoints[0]!)];
     const endpoints = proxies.map(({ endpoint }) => endpoint).join();
     const result = await cli(...line.split(" "), "--endpoints", endpoints, ...LONG_TIMEOUT);
@@ -37,25 +35,17 @@ describe("grant among more than 200 users", () => {
     return { ...result, userReads: reads.length };
   };
 
-  test("reads only the user that it creates or shows, and its advice reads each user once", async () => {
-    const created = await grant("grant my-app --prefix /a/ --read --password-file password");
-    expect(created).toMatchObject({ code: EXIT.ok, userReads: 1 });
-    expect(created.stdout).toMatch(/users with full access: not checked .* run `cdktf-etcd grant\b/);
+  test("reads only the user that it shows, and its advice reads each user once", async () => {
+    const table = await grant("grant user-1");
+    expect(table).toMatchObject({ code: EXIT.ok, userReads: 1 });
+    expect(table.stdout).toMatch(/users with full access: not checked .* run `cdktf-etcd grant\b/);
 
-    const shown = await grant("grant my-app --output json");
+    const shown = await grant("grant user-1 --output json");
     expect(shown.userReads).toBe(1);
-    expect(JSON.parse(shown.stdout)).toMatchObject({ users: [{ user: "my-app" }], fullAccess: null });
+    expect(JSON.parse(shown.stdout)).toMatchObject({ users: [{ user: "user-1" }], fullAccess: null });
 
     const listed = await grant("grant");
-    expect(listed.userReads).toBe(USERS + 1);
+    expect(listed.userReads).toBe(USERS);
     expect(listed.stdout).toContain("users with full access: user-7\n");
-  });
-
-  test("refuses a role that a different user has", async () => {
-    await cluster.etcdctl(["role", "add", "billing"]);
-    await cluster.etcdctl(["user", "grant-role", "user-99", "billing"]);
-    const { code, stderr } = await grant("grant billing --prefix /b/ --read --password-file password");
-    expect(code).toBe(EXIT.usage);
-    expect(stderr).toContain("would also give this access to user-99");
   });
 });

@@ -298,10 +298,7 @@ test("services list and grant: report a missing quorum, and the member that dete
   const [first, second, living] = etcd.members;
   await Promise.all([first!.kill(), second!.kill()]);
   try {
-    for (const words of [
-      ["services", "list"],
-      ["grant", "app", "--prefix", "a/", "--read"],
-    ]) {
+    for (const words of [["services", "list"], ["grant"]]) {
       const { code, stdout, stderr } = await project.run([...words, ...etcd.cliOptions]);
       expect({ words, code, stdout }).toEqual({ words, code: 4, stdout: "" });
       expect(stderr).toMatch(new RegExp(`${living!.endpoint}: (timed out after|no quorum|no leader)`));

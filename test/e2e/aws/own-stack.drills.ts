@@ -14,6 +14,7 @@ import { lastScreen, printed } from "../../support/aws/shared-steps";
 import type { CliResult } from "../../support/cli";
 import { Lab } from "../../support/lab/lab";
 import { labDefinition } from "../../support/lab/lab-definition";
+import { userCommands } from "../../support/manual-users";
 import { expectSuccess } from "../../support/succeeds";
 import { HANG_MS, STEP_MS } from "../../support/timeouts";
 import { created } from "./faults/changes";
@@ -118,10 +119,12 @@ describe("own stack", IN_LAB, () => {
     await run(printed(/npx cdktf-etcd verify --stack [\w./]+/, deployed.output));
   });
 
-  test("grantClient: the application can use its keys after grant, in a stack without clients", async () => {
+  test("grantClient: the application can use its keys once it has a user, in a stack without clients", async () => {
     const put = (key: string): string => `${cli("etcdctl")} --client checkout put ${key} 1`;
     expect((await shell(put("/checkout/a"))).output).toContain("permission denied");
-    await run(cli("grant checkout --prefix /checkout/ --read --write"));
+    for (const words of userCommands("checkout", { readWrite: ["/checkout/"] })) {
+      await run(`${cli("etcdctl")} ${words.join(" ")}`);
+    }
     await run(put("/checkout/a"));
     expect((await shell(put("/other/a"))).output).toContain("permission denied");
   });
@@ -160,7 +163,7 @@ describe("own stack", IN_LAB, () => {
   });
 
   test("status, defrag, grant and connect: find the cluster", async () => {
-    await run([cli("status"), cli("defrag"), cli("grant checkout --prefix /app/ --read")].join(" && "));
+    await run([cli("status"), cli("defrag"), cli("grant checkout")].join(" && "));
     const { stdout } = await run(cli("connect --client checkout"));
     expect(stdout).toContain(lab.endpoints.join(","));
   });

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { ClusterClient, type TlsOptions } from "../../../lib/client";
 import { CliProject } from "../../support/cli";
 import { WriteLoad } from "../../support/load/write-load";
+import { userCommands } from "../../support/manual-users";
 import { succeeds } from "../../support/succeeds";
 import { LONG_MS } from "../../support/timeouts";
 
@@ -55,7 +56,7 @@ test("pki rotate-ca: replaces the CAs under write load", { timeout: LONG_MS }, a
   };
   await run(["up"]);
   await run(["pki", "issue", "--client", "app"]);
-  await run(["grant", "app", "--all-keys", "--read"]);
+  for (const words of userCommands("app", { read: [""] })) await succeeds(project.etcdctl(words));
 
   const appFiles = join(project.folder, "app");
   const give = (name: string): void => cpSync(join(pki, name), join(appFiles, name), { recursive: true });

@@ -15,7 +15,7 @@ const CLIENT_COMMANDS = [
   "verify",
   "defrag",
   "etcdctl del /app/ --prefix",
-  "grant app --prefix /app/ --read",
+  "grant",
   "services register web --endpoint 127.0.0.1:80 -- true",
 ];
 

@@ -1,6 +1,8 @@
 /** The rows of the table for the key `auth`. */
 import { expect } from "vitest";
+import { parse } from "yaml";
 import { EXIT } from "../../../lib/cli/exit-codes";
+import type { Clients } from "../../../lib/cluster/definition-clients";
 import { TRAITS } from "../../../lib/cluster/traits";
 import { IS_NEW_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import { CLI } from "../../support/cli";
@@ -29,8 +31,10 @@ const BY_DEFAULT: readonly Scenario[] = [
       await run(bed, "pki issue --client batch");
       await bed.succeeds(withoutYes(bed));
       const denied = await bed.fails("etcdctl --client batch put /batch/a 1".split(" "));
-      const [, grant = ""] = /run: cdktf-etcd (grant .*)/.exec(denied) ?? expect.fail(denied);
-      await run(bed, grant.replace("PREFIX", "/batch/"));
+      const [, entry = ""] =
+        /in clients, write `(.*?)`, and run `cdktf-etcd up`/.exec(denied) ?? expect.fail(denied);
+      await bed.edit({ clients: parse(entry.replace("PREFIX", "batch")) as Clients });
+      await bed.succeeds(withoutYes(bed));
 
       await run(bed, "etcdctl --client batch put /batch/a 1");
       for (const line of ["put /shop/a 1", "snapshot save stolen.db", "user grant-role batch root"]) {
@@ -186,8 +190,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
     async run(bed) {
       await run(bed, "pki issue --client shop");
       await run(bed, "pki issue --client patroni --no-common-name");
-      await bed.shell("echo secret >password");
-      await run(bed, "grant patroni --prefix /service/db/ --read --write --password-file password");
+      await bed.addUser("patroni", { readWrite: ["/service/db/"], password: "secret" });
       await run(bed, "backup take --call-timeout 60s");
       const backup = (await bed.backups()).at(-1);
       await bed.edit({ auth: true });
@@ -208,14 +211,20 @@ export const AUTHENTICATION: readonly Scenario[] = [
       await bed.expectAsDefined();
 
       await bed.stopWriting();
-      await run(bed, "grant shop --prefix /shop/ --read --write");
+      await bed.addUser("shop", { readWrite: ["/shop/"] });
       const restored = await run(bed, `restore --from ${backup} --with-users --yes`);
       expect(restored).toMatch(/members start with it[^]*will be locked out: shop\n/);
       expect(restored).not.toContain("turned off");
       const write = "etcdctl --client shop put /shop/a 1";
       expect(await bed.fails(write.split(" "))).toContain("permission denied");
-      await bed.follow(restored);
+
+      const [yaml] = /^ +clients:\n( {4,}\w.*\n)+/m.exec(restored) ?? expect.fail(restored);
+      await bed.edit(parse(yaml) as { clients: Clients });
+      await bed.succeeds(withoutYes(bed));
       await run(bed, write);
+
+      // The next row expects no declared client.
+      await bed.etcdctl("role delete cdktf-etcd:shop");
     },
   },
   {
@@ -225,7 +234,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
     async run(bed) {
       // Only downloads of at least 1 MB are announced.
       await bed.shell("for key in a b; do head -c 750000 /dev/zero | base64 | etcdctl put /large/$key; done");
-      await run(bed, "grant shop --prefix /shop/ --read");
+      await bed.addUser("shop", { read: ["/shop/"] });
       await bed.edit({ auth: true });
       // Where the target asks, `during` holds the command at its question.
       const roll = ["roll", "--all", ...(TRAITS[bed.driver.target].asks ? [] : ["--yes"])];
@@ -249,7 +258,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
       await bed.edit({ auth: true });
       await bed.succeeds(bed.up);
       const member = bed.driver.nameOf("a");
-      if (!TRAITS[bed.driver.target].hasMemberUsers) await run(bed, `grant ${member} --root`);
+      if (!TRAITS[bed.driver.target].hasMemberUsers) await bed.addUser(member, { root: true });
       await bed.shell(
         `cd pki/*/ && rm *-ca.key && for kind in crt key; do cp members/${member}/server.$kind clients/operator.$kind; done`,
       );

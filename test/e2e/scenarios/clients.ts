@@ -55,14 +55,14 @@ const LIFE_CYCLE: readonly Scenario[] = [
   },
   {
     title:
-      "clients: a user of grant is taken over without a denied request, deleted, and restored by an undo",
+      "clients: a user of etcdctl is taken over without a denied request, deleted, and restored by an undo",
     on: { local: "integration", ssh: ["clients", 2], aws: "drills" },
     // This deletes the clients of an earlier row.
     from: { members: THREE, clients: {} },
     async run(bed) {
       await bed.edit({ clients: undefined });
       await run(bed, "pki issue --client orders");
-      await run(bed, "grant orders --all-keys --read --write");
+      await bed.addUser("orders", { readWrite: [""] });
       const application = new Application(bed.driver, "orders");
       await application.next("wrote", "saw");
 
@@ -222,17 +222,17 @@ const AUDIT: readonly Scenario[] = [
     from: { members: ONE },
     async run(bed) {
       await run(bed, "pki issue --client shop");
-      await run(bed, "grant shop --prefix /shop/ --read --write");
-      await run(bed, "grant shop --prefix /prices* --read");
-      await run(bed, "grant admin --root");
+      await bed.addUser("shop", { readWrite: ["/shop/"], read: ["/prices"] });
+      await bed.addUser("admin", { root: true });
       await run(bed, "pki issue --client patroni --no-common-name");
-      await bed.shell("echo secret >password");
-      await run(bed, "grant patroni --prefix /patroni/ --read --write --password-file password");
+      await bed.addUser("patroni", { readWrite: ["/patroni/"], password: "secret" });
       await bed.etcdctl("user add idle --no-password");
       expect(await bed.fails("verify --checks full-access --strict".split(" "))).toContain("admin");
 
       const undeclared = "not in the definition: admin, idle, patroni and shop";
       expect(unwrapped(await declare(bed, {}))).toContain(undeclared);
+      expect(await write(bed, "shop")).toBe(OK);
+      expect(await write(bed, "patroni", { password: "secret" })).toBe(OK);
       expect(await bed.fails(["maintain"])).toContain(undeclared);
       const report = await bed.fails(["verify"]);
       const [yaml] = /^clients:\n(^ {2}[\w#].*\n)+/m.exec(report) ?? expect.fail(report);

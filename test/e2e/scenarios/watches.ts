@@ -8,6 +8,7 @@ import { CLI } from "../../support/cli";
 import { Application } from "../../support/load/application";
 import { succeeds } from "../../support/succeeds";
 import type { Testbed } from "../../support/testbed";
+import { APPLICATION } from "./client-steps";
 import type { Scenario } from "./scenario";
 
 const WARNING = "open watches may still have access";
@@ -41,14 +42,23 @@ export async function startEarly(bed: Testbed): Promise<Application> {
   return new Application(bed.driver, "early");
 }
 
-/** Starts an application that may read all keys, and revokes that. @returns the output of the revocation too */
+/** Leaves the mark for open watches, as the advice of `verify` does after a change with etcdctl. */
+const leaveMark = (bed: Testbed): Promise<string> => bed.etcdctl(`put ${WATCH_MARK} must-end`);
+
+/**
+ * Starts an application that may read all keys, and revokes that with etcdctl, because `up` would also end its watch.
+ *
+ * @returns the warning of `grant` too
+ */
 export async function revokeWhileWatching(bed: Testbed, name: string): Promise<[Application, string]> {
   await run(bed, `pki issue --client ${name}`);
-  await run(bed, `grant ${name} --all-keys --read --write`);
+  await bed.addUser(name, { readWrite: [""] });
   const application = new Application(bed.driver, name);
   await application.next("saw");
 
-  const output = await run(bed, `grant ${name} --all-keys --read --revoke`);
+  await bed.etcdctl(`role grant-permission ${name} write '' --prefix`);
+  await leaveMark(bed);
+  const output = await run(bed, "grant");
   expect(output).toContain(WARNING);
   return [application, output];
 }
@@ -78,7 +88,6 @@ export const WATCHES: readonly Scenario[] = [
     async run(bed) {
       const [application, revoked] = await revokeWhileWatching(bed, "reader");
       expect(await bed.fails("verify --strict --checks open-watches".split(" "))).toContain(WARNING);
-      expect(await run(bed, "grant")).toContain(WARNING);
       const { steps, work } = await bed.changesNothing(() => bed.plan());
       expect({ steps, work }).toEqual({
         steps: [],
@@ -91,8 +100,7 @@ export const WATCHES: readonly Scenario[] = [
       await bed.expectAsDefined();
 
       // Without a watch, the mark costs no restart.
-      await run(bed, "grant reader --prefix /a/ --read");
-      await run(bed, "grant reader --prefix /a/ --read --revoke");
+      await leaveMark(bed);
       await bed.changesNothing(() => bed.succeeds(bed.up));
       expect(await hasMark(bed)).toBe(false);
     },
@@ -180,16 +188,15 @@ export const WATCHES: readonly Scenario[] = [
   {
     title: "watches: a full database does not prevent a revocation, and roll --all ends the watch",
     on: { local: "integration" },
-    from: { members: ["a"], settings: { quotaBackendBytes: "2MiB" } },
+    from: { members: ["a"], settings: { quotaBackendBytes: "2MiB" }, clients: { reader: APPLICATION } },
     async run(bed) {
       await bed.stopWriting();
-      await run(bed, "pki issue --client reader");
-      await run(bed, "grant reader --all-keys --read --write");
       const application = new Application(bed.driver, "reader");
       await application.next("saw");
       await bed.shell("while head -c 500000 /dev/zero | base64 | etcdctl put large; do :; done");
 
-      const output = await run(bed, "grant reader --all-keys --revoke");
+      await bed.edit({ clients: {} });
+      const output = await bed.fails(bed.up);
       expect(output).toMatch(/cannot record that open watches must end.*\n.*`cdktf-etcd roll --all`/);
       // Its check fails, because the database is still full.
       await bed.fails("roll --all --timeout 10s".split(" "));
