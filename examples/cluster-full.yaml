@@ -216,7 +216,7 @@ etcd:
 
     # Enable the gRPC gateway (JSON over HTTP) on the client URL. Patroni needs it. With `tls: false`, every web
     # page that is open on a machine with access to the client URL can write to it.
-    # Default: true; false with `tls: false`
+    # Default: true; false with `tls: false`, or with your own certificates and `auth: true`
     enableGrpcGateway: true
 
     # Report the member as not serving during a defragmentation, so that clients use other members.
@@ -349,6 +349,11 @@ tls:
 
     # PEM private key; `{member}` stands for the member's name.
     keyFile: /etc/etcd/tls/{member}.key
+
+    # Common name in each member's `certFile`; `{member}` stands for the member's name. On AWS and over SSH, `auth:
+    # true` gives this user the role `root`, which members need for backups.
+    # Default: {member}
+    # commonName:
 
   # Paths of your own peer TLS files on each member.
   # Default: from `pki/<name>`
@@ -650,15 +655,17 @@ aws:
   # Default: none
   # rolePolicyArns:
 
-# `true` enables etcd authentication, and creates the users `root`, `operator` and any that members need. This
-# requires certificates from `cdktf-etcd pki`. `false` disables authentication, and `keep` leaves it as it is.
-# If enabling it could lock out an application, or to disable it, run `cdktf-etcd roll` after `cdktf deploy`.
-# Default: `true`; `keep` with your own certificates or `tls: false`
-# auth:
+# `true` enables etcd authentication, and creates the users of `root`, the operator and the members. `false`
+# disables it, and `keep` leaves it as it is. If enabling it could lock out an application, or to disable it,
+# run `cdktf-etcd roll` after `cdktf deploy`. With your own certificates, `true` turns the HTTP gateway off, and
+# a new cluster needs `auth` or `clients`.
+# Default: `true`; `keep` with `tls: false`, or with your own certificates and without `clients`
+auth: keep
 
 # Up to 500 applications, by name, e.g. `shop: { readWrite: [/shop/], read: [/prices/] }`. An entry can also
 # have `password: true`, and `root: true` instead of prefixes. Each gets a certificate in `pki/`, and a user
-# with exactly this access. Deleting an entry deletes its user. Requires authentication.
+# with exactly this access. With your own certificates, the name is the common name of the application's
+# certificate. Deleting an entry deletes its user. Requires `auth: true` or `auth: keep`.
 # Default: a deploy leaves the users of applications as they are
 # clients:
 

@@ -1,6 +1,6 @@
 /** Describes the changes of clients for a plan, and existing users as entries of `clients`. */
 import { joinAnd, quoteForShell } from "../common/messages";
-import { CLIENT_NAME } from "../common/client-name";
+import { CLIENT_NAME, COMMON_NAME } from "../common/client-name";
 import { accessOf, isAny, type ClientAccess, type ClientChange, type ClientProblem } from "./compare-clients";
 import { accessWords, rangeWords, textOf } from "./permission-table";
 import { beyond, isSameRange, overlap, prefixOf, type Permission } from "./permissions";
@@ -51,7 +51,7 @@ export function summarizeConsent(changes: readonly ClientChange[]): string[] {
   };
   return Object.entries(groups)
     .filter(([, group]) => group.length > 0)
-    .map(([words, group]) => `${words} ${joinAnd(group.map(({ name }) => name))}`);
+    .map(([words, group]) => `${words} ${joinAnd(group.map(({ name }) => quoteForShell(name)))}`);
 }
 
 const accessList = ({ isRoot, permissions }: ClientAccess): string =>
@@ -64,8 +64,10 @@ const permissionWords = (permission: Permission): string =>
  * Returns the line of YAML that declares an existing user under `clients`. It never gives more access than the user
  * has. A comment names what an entry cannot express, such as a single key.
  */
-export function declarationOf(user: User, hasPassword: boolean): string {
-  if (!CLIENT_NAME.test(user.name)) return `# ${quoteForShell(user.name)} is not a valid name for a client`;
+export function declarationOf(user: User, hasPassword: boolean, hasOwnCertificate = false): string {
+  const label = quoteForShell(user.name);
+  if (!isClientName(user.name, hasOwnCertificate)) return `# ${label} is not a valid name for a client`;
+  if (hasPassword && hasOwnCertificate) return `# ${label} has a password, so it cannot be declared`;
 
   const { isRoot, permissions } = accessOf(user);
   const declared = isRoot ? [] : prefixesOf(permissions);
@@ -80,11 +82,16 @@ export function declarationOf(user: User, hasPassword: boolean): string {
   const omitted = isRoot ? [] : beyond(permissions, declared);
   const comment =
     omitted.length === 0 ? "" : ` # cannot be declared: ${omitted.map(permissionWords).join(", ")}`;
-  if (keys.length === 0) return `# ${user.name} has no prefix that it can read${comment}`;
+  if (keys.length === 0) return `# ${label} has no prefix that it can read${comment}`;
 
   if (hasPassword) keys.push("password: true");
-  return `${user.name}: { ${keys.join(", ")} }${comment}`;
+  const key = CLIENT_NAME.test(user.name) ? user.name : JSON.stringify(user.name);
+  return `${key}: { ${keys.join(", ")} }${comment}`;
 }
+
+/** Whether an entry can have this name. Those in `pki/` are also names of files. */
+export const isClientName = (name: string, hasOwnCertificate = false): boolean =>
+  (hasOwnCertificate ? COMMON_NAME : CLIENT_NAME).test(name);
 
 /** Returns the permissions that an entry can express, each with its prefix as it is written. */
 function prefixesOf(permissions: readonly Permission[]): (Permission & { readonly text: string })[] {

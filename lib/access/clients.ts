@@ -3,21 +3,26 @@
  * The role is created first and deleted last, so that a later run knows which users it may delete.
  */
 import type { MemberClient } from "../client";
-import { CLIENT_NAME } from "../common/client-name";
+import { COMMON_NAME } from "../common/client-name";
 import type { Diagnostic } from "../common/errors";
 import type { Permission, Role } from "./permissions";
 import { readAuthRevision, readNames, readRoles, readUsers, tryLogins, type Login, type User } from "./users";
 
 const ROLE_PREFIX = "cdktf-etcd:";
 
-/** Returns the name of a declared client's role. */
-export const roleOfClient = (name: string): string => `${ROLE_PREFIX}${name}`;
+/**
+ * Returns the name of a declared client's role. A common name can contain colons, which are percent-encoded, because
+ * a second colon marks the bridges of apply.ts.
+ */
+export const roleOfClient = (name: string): string =>
+  `${ROLE_PREFIX}${name.replace(/[%:]/g, encodeURIComponent)}`;
 
 /** Returns the names of the clients that have their role among `roles`, because a definition has declared them. */
 export function markedClients(roles: readonly string[]): string[] {
-  const names = roles.filter(isClientRole).map((role) => role.slice(ROLE_PREFIX.length));
-  // This also leaves out the bridges of apply.ts, which have a second colon.
-  return names.filter((name) => CLIENT_NAME.test(name));
+  return roles.filter(isClientRole).flatMap((role) => {
+    const name = role.slice(ROLE_PREFIX.length).replace(/%25|%3A/g, decodeURIComponent);
+    return COMMON_NAME.test(name) && roleOfClient(name) === role ? name : [];
+  });
 }
 
 const isClientRole = (role: string): boolean => role.startsWith(ROLE_PREFIX);
@@ -35,8 +40,12 @@ export interface WantedClient {
   readonly passwordFile: string | undefined;
   /** The content of that file. @default - the file is missing */
   readonly password?: string | undefined;
-  /** Whether its certificate is not on this machine. @default false */
+  /** Whether the user's own CA issues its certificate. @default false */
+  readonly hasOwnCertificate?: boolean;
+  /** Whether its certificate is not in `pki/` on this machine. @default false */
   readonly lacksCertificate?: boolean;
+  /** Why it must not get a new user: nothing shows that it can log in. @default - it has or gets a certificate */
+  readonly whyNotCreated?: Diagnostic | undefined;
   /** Whether a plan may count on a new password, which is created with the first certificate. @default false */
   readonly getsPassword?: boolean;
   /** Why its files do not fit the entry. @default - they do */

@@ -2,6 +2,7 @@
 import { quotedCommand } from "../common/advice";
 import type { Diagnostic } from "../common/errors";
 import { markedClients, roleOfClient, type ClientsState, type WantedClient } from "./clients";
+import { etcdctlCommand } from "./commands";
 import { comparePermissions, deleteUser, type AccessStep } from "./compare";
 import {
   ALL_KEYS,
@@ -106,7 +107,8 @@ function compareClient(wanted: WantedClient, found: Found): ComparedClient {
   const state = replaces ? withoutUser(found, name) : found;
   const change = changeOf(wanted, state);
 
-  const problem = wanted.problem ?? misfit(wanted, state) ?? passwordProblem(wanted, state);
+  const notCreated = change?.kind === "create" ? wanted.whyNotCreated : undefined;
+  const problem = wanted.problem ?? notCreated ?? misfit(wanted, state) ?? passwordProblem(wanted, state);
   if (problem !== undefined) {
     const onlyRevokes = change?.kind === "update" && !isAny(change.gained);
     // A certificate for an entry that does not fit would make the name unusable.
@@ -163,7 +165,7 @@ function bridgesOf(name: string, { roles }: ClientsState): string[] {
 
 /** Returns why a client's user has the wrong kind of login. etcd can neither add nor remove a password. */
 function misfit(
-  { name, passwordFile, lacksCertificate }: WantedClient,
+  { name, passwordFile, lacksCertificate, hasOwnCertificate }: WantedClient,
   state: ClientsState,
 ): Diagnostic | undefined {
   const login = state.users.has(name) ? state.logins?.get(name) : undefined;
@@ -173,6 +175,14 @@ function misfit(
     passwordFile === undefined
       ? ["its user has a password, and etcd cannot remove it", "set"]
       : ["its user has no password, and etcd cannot add one", "remove"];
+  if (hasOwnCertificate === true) {
+    const remove = `\`${etcdctlCommand("user delete", name)}\``;
+    return {
+      message,
+      remedy: `if it logs in with its certificate, run ${remove}, then ${quotedCommand("up")}`,
+    };
+  }
+
   // An existing certificate fits the entry as it is, so a change of `password` would be refused too.
   const alternative = lacksCertificate === true ? `, or ${edit} password: true` : "";
   return { message, remedy: `declare the client under a new name${alternative}` };
@@ -186,8 +196,8 @@ function passwordProblem(wanted: WantedClient, state: Found): Diagnostic | undef
   const exists = state.users.has(name);
 
   if (password === undefined) {
-    // Without authentication, any client could have set the password, so it must not go untested.
-    const isNeeded = exists ? !state.isAuthEnabled : !getsPassword;
+    // Before authentication is enabled, any client could have set the password, so it must not go untested.
+    const isNeeded = exists ? !state.isAuthEnabled && state.logins !== undefined : !getsPassword;
     return isNeeded ? { message: `${passwordFile} not found, but its user needs it`, remedy } : undefined;
   }
   if ((!exists || setsPassword(name, state)) && Buffer.byteLength(password) > MAX_PASSWORD_BYTES) {

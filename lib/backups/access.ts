@@ -5,14 +5,13 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { ROOT } from "../access/users";
-import { managedUsers } from "../changes/member-users";
+import type { Administrators } from "../changes/member-users";
 import { hasManagedPki, type Cluster } from "../cluster/cluster";
-import { OPERATOR } from "../cluster/pki-layout";
 import { UsageError } from "../common/errors";
 import { withAuthEnabled, type Authentication } from "./auth-buckets";
 import { isRootIn } from "./authentication";
 import type { BackupFacts, Restore } from "./backup";
-import { hasForeignUsers, isPending } from "./restore-record";
+import { hasForeignUsers, hasMixedData, isPending } from "./restore-record";
 
 /** What is known about authentication before a restore. */
 export interface PresentAccess {
@@ -32,34 +31,41 @@ export interface BackupAccess extends Pick<BackupFacts, "kind" | "revision"> {
   readonly authentication: Authentication;
 }
 
-export interface AccessPlan extends Pick<Restore, "keepsUsers" | "replacesUsers" | "keepsAuth"> {
+export interface UsersPlan extends Pick<
+  Restore,
+  "keepsUsers" | "replacesUsers" | "keepsAuth" | "enablesAuth"
+> {
   /** What the restored members get. */
   readonly restored: Authentication;
 }
 
 interface Request {
   readonly cluster: Cluster;
+  readonly administrators: Administrators;
   readonly withUsers?: boolean | undefined;
 }
 
 /** @throws {UsageError} if authentication must stay on, but cdktf-etcd cannot create users for this cluster */
-export function planAccess(
+export function planUsers(
   backup: BackupAccess,
   present: PresentAccess,
   last: Restore | undefined,
   request: Request,
-): AccessPlan {
-  const { cluster, withUsers = false } = request;
+): UsersPlan {
+  const { cluster, administrators, withUsers = false } = request;
   const kept = usersThatStay(backup, present, request);
   const chosen = kept ?? backup.authentication;
   const keepsAuth = needsAuth(cluster, present, last);
-  const restored = withOperator(keepsAuth ? enabled(chosen, cluster) : chosen, cluster);
+  const restored = withOperator(keepsAuth ? enabled(chosen, request) : chosen, request);
 
   const before = withUsers && !present.isCurrent ? undefined : present.authentication;
   return {
     keepsUsers: kept !== undefined,
-    replacesUsers: before === undefined || !isSameAccess(restored, before, cluster) || hasForeignUsers(last),
+    replacesUsers:
+      before === undefined || !isSameAccess(restored, before, administrators) || hasForeignUsers(last),
     keepsAuth,
+    enablesAuth:
+      (restored.isEnabled && !chosen.isEnabled) || (hasMixedData(last) && last?.enablesAuth === true),
     restored,
   };
 }
@@ -68,10 +74,10 @@ export function planAccess(
 function usersThatStay(
   backup: BackupAccess,
   { authentication, revision, isCurrent }: PresentAccess,
-  { cluster, withUsers }: Request,
+  { administrators, withUsers }: Request,
 ): Authentication | undefined {
   if (withUsers === true || authentication === undefined) return undefined;
-  if (isAsCreated(authentication, cluster)) return undefined;
+  if (isAsCreated(authentication, administrators)) return undefined;
 
   // The counter of the users says nothing about a different cluster, or across a restore, which raises the revision.
   const isBackupNewer =
@@ -82,10 +88,10 @@ function usersThatStay(
 }
 
 /** Users that look as created give way to those of the next backup, so they differ from equal ones with a history. */
-const isSameAccess = (a: Authentication, b: Authentication, cluster: Cluster): boolean =>
+const isSameAccess = (a: Authentication, b: Authentication, administrators: Administrators): boolean =>
   a.isEnabled === b.isEnabled &&
   isDeepStrictEqual([a.users, a.roles], [b.users, b.roles]) &&
-  isAsCreated(a, cluster) === isAsCreated(b, cluster);
+  isAsCreated(a, administrators) === isAsCreated(b, administrators);
 
 function needsAuth(
   { auth }: Cluster,
@@ -97,18 +103,20 @@ function needsAuth(
 }
 
 /** Whether a cluster has only the users that `up` gave it, and has never had others. */
-function isAsCreated({ users, roles, revision }: Authentication, cluster: Cluster): boolean {
-  const managed = managedUsers({ ...cluster, auth: true });
+function isAsCreated({ users, roles, revision }: Authentication, { names }: Administrators): boolean {
   const areManaged = [...users].every(
-    ([name, user]) => managed.includes(name) && isDeepStrictEqual(user, { passwordHash: "", roles: [ROOT] }),
+    ([name, user]) => names.includes(name) && isDeepStrictEqual(user, { passwordHash: "", roles: [ROOT] }),
   );
   // The revision starts at 1. Creating a user and granting it a role add 1 each, and so does deleting one.
   return areManaged && roles.size === 0 && revision <= 1 + 2 * users.size;
 }
 
-function enabled(state: Authentication, cluster: Cluster): Authentication {
+function enabled(state: Authentication, { cluster, administrators }: Request): Authentication {
   if (state.isEnabled) return state;
-  if (hasManagedPki(cluster)) return withAuthEnabled(state, managedUsers({ ...cluster, auth: true }));
+  if (hasManagedPki(cluster)) return withAuthEnabled(state, administrators.names);
+  // The names in the members' own certificates can only be checked when they serve, so their users follow later.
+  if (cluster.auth === true)
+    return withAuthEnabled(state, [...new Set([ROOT, administrators.operator ?? ROOT])]);
 
   throw new UsageError("authentication is on, but this backup has none, so every client could use all keys", {
     remedy: "use a backup with authentication, or set auth: false to restore this one without it",
@@ -116,7 +124,10 @@ function enabled(state: Authentication, cluster: Cluster): Authentication {
 }
 
 /** Gives the operator the role root if `auth: true` needs that. No command could do so once the members serve. */
-function withOperator(state: Authentication, cluster: Cluster): Authentication {
-  const isNeeded = managedUsers(cluster).includes(OPERATOR) && !isRootIn(state, OPERATOR);
-  return isNeeded ? withAuthEnabled(state, [OPERATOR]) : state;
+function withOperator(
+  state: Authentication,
+  { cluster, administrators: { operator } }: Request,
+): Authentication {
+  const isNeeded = cluster.auth === true && operator !== undefined && !isRootIn(state, operator);
+  return isNeeded ? withAuthEnabled(state, [operator]) : state;
 }

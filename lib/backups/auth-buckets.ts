@@ -99,7 +99,7 @@ export function withAuthEnabled(state: Authentication, rootNames: readonly strin
     user.uint32(USER_TAGS.name).string(name);
     user.uint32(USER_TAGS.role).string(ROOT);
     user.uint32(USER_TAGS.options).bytes(NO_PASSWORD);
-    authUsers.set(name, Buffer.from(user.finish()));
+    authUsers.set(Buffer.from(name).toString("latin1"), Buffer.from(user.finish()));
   }
 
   // etcd would count the creation of each user, and the grant of its role.

@@ -137,6 +137,8 @@ export interface Restore {
   readonly replacesUsers?: boolean | undefined;
   /** Whether authentication must be on afterwards, even if the backup has none. @default false */
   readonly keepsAuth?: boolean | undefined;
+  /** Whether this restore, or an unfinished one that it replaces, enables authentication. @default false */
+  readonly enablesAuth?: boolean | undefined;
   /**
    * Whether an earlier restore was interrupted while swapping the data directories, and this restore replaces it. In
    * that case, the members may start out with different data.

@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { initialCluster } from "../cluster/cluster";
-import { planAccess, type PresentAccess } from "./access";
+import { planUsers, type PresentAccess } from "./access";
 import type { Restore } from "./backup";
 import { usersThatCount } from "./late-users";
 import { overlap } from "./overlap";
@@ -64,6 +64,7 @@ export async function prepare(
     keepsAuth: access.keepsAuth,
     // Until the phase `switching`, these describe the data that the members have.
     keepsUsers: access.keepsUsers === true || unfinished?.keepsUsers,
+    enablesAuth: unfinished?.enablesAuth,
     replacesUsers: hasForeignUsers(last),
     usersIn,
   };
@@ -107,7 +108,7 @@ export async function prepareAgain(
 ): Promise<Prepared> {
   const { io } = context;
   const { inBackup, last } = prepared;
-  const access = planAccess(inBackup, present, last, context);
+  const access = planUsers(inBackup, present, last, context);
   const isSameData = isDeepStrictEqual(access.restored, prepared.access.restored);
   if (!isSameData || access.keepsUsers !== prepared.access.keepsUsers) {
     await reviewAccess(access, inBackup.authentication, present.authentication, context);

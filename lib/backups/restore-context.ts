@@ -1,5 +1,6 @@
 /** What the steps of a restore get from the command. */
 import type { ClusterState } from "../changes/cluster-state";
+import type { Administrators } from "../changes/member-users";
 import type { TimeLimit } from "../changes/time-limit";
 import type { Cluster } from "../cluster/cluster";
 import type { Progress } from "../common/print";
@@ -12,6 +13,7 @@ import type { BackupContext } from "./take";
 export interface RestoreContext extends BackupContext, TimeLimit {
   readonly cluster: Cluster;
   readonly machines: RestoreMachines;
+  readonly administrators: Administrators;
   readonly operator: () => Operator;
   /** Hooks that check the etcd users in the backup, and update them after the restore. @default - none */
   readonly users?: RestoredUsers;
@@ -45,12 +47,12 @@ export interface RestoredUsers {
    */
   review(
     users: Authentication,
-    plan: Pick<Restore, "keepsUsers" | "keepsAuth">,
+    plan: Pick<Restore, "keepsUsers" | "keepsAuth" | "enablesAuth">,
     present?: Authentication,
     onLine?: Progress["onLine"],
   ): Promise<void>;
-  /** Creates the users that the members or `auth: true` need, if the restored cluster lacks them. */
-  apply(): Promise<void>;
+  /** Creates the users that the members or `auth: true` need, and applies `clients` if the users are new. */
+  apply(restore: Restore): Promise<void>;
   /**
    * Prints commands that fix etcd's users after a restore has reverted them, e.g. to give an application its access
    * back, or to delete the user of a removed member.

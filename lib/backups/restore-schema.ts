@@ -43,6 +43,7 @@ export const restoreSchema = z.object({
   usersIn: backupFile.optional(),
   replacesUsers: z.boolean().optional(),
   keepsAuth: z.boolean().optional(),
+  enablesAuth: z.boolean().optional(),
   replacesUnfinished: z.boolean().optional(),
   undo: backupFile.optional(),
   liveUndo: backupFile.optional(),

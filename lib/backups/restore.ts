@@ -155,9 +155,17 @@ async function stop(prepared: Prepared, context: Context): Promise<Restore> {
   if (found.copy !== undefined) context.io.rmSync(found.copy.file, { force: true });
   const { record, access } = await prepareAgain({ ...prepared, record: saved }, found.present, context);
 
-  const { keepsUsers, replacesUsers, keepsAuth } = access;
+  const { keepsUsers, replacesUsers, keepsAuth, enablesAuth } = access;
   const usersIn = backupWithUsers(record, found.present);
-  const switching: Restore = { ...record, keepsUsers, replacesUsers, keepsAuth, usersIn, phase: "switching" };
+  const switching: Restore = {
+    ...record,
+    keepsUsers,
+    replacesUsers,
+    keepsAuth,
+    enablesAuth,
+    usersIn,
+    phase: "switching",
+  };
   signal.throwIfAborted();
   await machines.write(switching);
   return switching;
@@ -213,7 +221,7 @@ async function finish(record: Restore, { snapshot }: Source, context: Context): 
     await machines.start(record, context.timeoutMs);
     await io.untilServing(record.revision, context);
     // A failure must not leave the restore unfinished, because `up` has to repair it.
-    const [applied] = await Promise.allSettled([context.users?.apply()]);
+    const [applied] = await Promise.allSettled([context.users?.apply(record)]);
     context.signal.throwIfAborted();
     const finished: Restore = { ...record, phase: "done", time: backupTime() };
     await machines.write(finished);

@@ -6,7 +6,7 @@ import { commandFor, quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
 import { counted, joinAnd } from "../common/messages";
 import { formatTime } from "../common/time";
-import { planAccess, type AccessPlan, type BackupAccess, type PresentAccess } from "./access";
+import { planUsers, type UsersPlan, type BackupAccess, type PresentAccess } from "./access";
 import { alarmsIn } from "./alarms";
 import type { BackupFacts, Restore } from "./backup";
 import { drill } from "./drill";
@@ -27,7 +27,7 @@ export interface Review extends Source {
   readonly shown: PresentState;
   /** The users that count as the present ones. */
   readonly present: PresentAccess;
-  readonly access: AccessPlan;
+  readonly access: UsersPlan;
 }
 
 /** The file and etcd operations of the review, grouped so that simulation tests can replace them. */
@@ -72,7 +72,7 @@ export async function review(
 
   const present = await usersThatCount(shown, last, context);
   const inBackup = { kind, revision, authentication: await io.readAuthentication(snapshot.file) };
-  const access = planAccess(inBackup, present, last, context);
+  const access = planUsers(inBackup, present, last, context);
 
   describeData({ ...facts, revision }, shown.members[0], last, context).forEach((line) => onLine(line));
   for (const type of await io.alarmsIn(snapshot)) {

@@ -30,7 +30,10 @@ export interface TlsOptions {
 
 /** Returns the common name of the client certificate, which etcd uses as the user name. */
 export function commonNameOf(tls: TlsOptions | undefined): string | undefined {
-  return /^CN=(.*)$/m.exec(certificatesIn(tls?.cert)[0]?.subject ?? "")?.[1];
+  // Unlike the text in `subject`, this has no escapes. Of several names, Go takes the last: `FillFromRDNSequence` in
+  // https://pkg.go.dev/crypto/x509/pkix
+  const names = certificatesIn(tls?.cert)[0]?.toLegacyObject().subject?.CN;
+  return [names].flat().at(-1);
 }
 
 /** Returns the CAs to trust (`ca`, or else this machine's default CAs), with a description for error messages. */

@@ -52,6 +52,8 @@ export interface Tls {
   readonly extraNames?: readonly string[] | undefined;
   /** How long newly issued member and client certificates are valid. @default - five years */
   readonly lifetimeMs?: number | undefined;
+  /** Common name of the members' server certificates, which may contain `{member}`. @default "{member}" */
+  readonly commonName?: string | undefined;
   readonly client: TlsFiles;
   readonly peer: TlsFiles;
   /** TLS files on the operator's machine with which commands such as `verify` connect to the cluster. */
@@ -113,6 +115,8 @@ interface ClusterOf<M extends Member> {
   readonly auth?: boolean | undefined;
   /** The applications, and their access. @default - a deploy leaves the users of applications as they are */
   readonly clients?: Clients | undefined;
+  /** @internal Whether the user's own certificates have neither `auth` nor `clients`. @default false */
+  readonly isAccessUnset?: boolean | undefined;
   readonly postDeployCheck: boolean;
 }
 
@@ -250,6 +254,21 @@ export function initialCluster(members: readonly Pick<Member, "name" | "peerUrl"
 /** Whether `cdktf-etcd pki` manages the certificates of this cluster. */
 export function hasManagedPki({ tls }: Pick<Cluster, "tls">): boolean {
   return tls?.pkiFolder !== undefined;
+}
+
+/** Whether the user supplies the certificates of this cluster. */
+export function hasOwnCertificates({ tls }: Pick<Cluster, "tls">): boolean {
+  return tls !== undefined && tls.pkiFolder === undefined;
+}
+
+/** Whether a deploy changes etcd's users, or enables authentication. */
+export function managesAccess({ auth, clients }: Pick<Cluster, "auth" | "clients">): boolean {
+  return auth === true || clients !== undefined;
+}
+
+/** Returns the common name of a member's server certificate, which is also its user in etcd. */
+export function commonNameOfMember(memberName: string, template = "{member}"): string {
+  return template.replaceAll("{member}", memberName);
 }
 
 /** Returns the paths of a member's TLS files, with the placeholder `{member}` replaced by `memberName`. */

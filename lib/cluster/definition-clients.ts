@@ -1,9 +1,9 @@
 import * as z from "zod";
-import { CLIENT_NAME, CLIENT_NAME_FORM } from "../common/client-name";
+import { COMMON_NAME } from "../common/client-name";
 import { prefixProblem } from "../common/prefix";
 import { REFERENCE, UNWRITABLE } from "./definition-cloud-init";
 import { refuse, type Parsed } from "./units";
-import { boolean, keys, text, textAcceptedBy, type Immutable } from "./value-types";
+import { boolean, keys, textAcceptedBy, type Immutable } from "./value-types";
 
 /* The keys under `clients`; see definition.ts. */
 
@@ -25,6 +25,21 @@ function parsePrefixText(prefix: string): Parsed<string> {
   return problem === undefined ? { ok: true, value: prefix } : { ok: false, message: problem };
 }
 
+function parseCommonName(name: string): Parsed<string> {
+  // Terraform normalizes text, so a deploy would create a different user from `up`.
+  if (COMMON_NAME.test(name) && !REFERENCE.test(name) && name === name.normalize()) {
+    return { ok: true, value: name };
+  }
+  return refuse(
+    'must be a name of 1 to 255 visible characters, without "${", "%{" or spaces at the ends',
+    name,
+    "type the name itself",
+  );
+}
+
+/** Schema of a certificate's common name, which etcd takes as the name of a user. */
+export const commonName = textAcceptedBy(parseCommonName, "a common name");
+
 const prefixes = z.array(textAcceptedBy(parsePrefixText, "a prefix like /shop/").meta({ pattern: "[/*]$" }));
 
 const clientKeys = keys({
@@ -39,17 +54,14 @@ const clientKeys = keys({
   root: boolean().optional(),
   /**
    * Whether the client logs in with a password, as clients of etcd's HTTP gateway must. The password is created beside
-   * its certificate, which then has no common name. It cannot be changed later.
+   * its certificate, which then has no common name. It cannot be changed later, or used with your own certificates.
    * @default false
    */
   password: boolean().optional(),
 });
 
 /** Schema of the key `clients`. Its explicit type keeps the keys' doc comments in the `.d.ts` files. */
-export const clientsSchema: z.ZodType<Clients, Clients> = z.record(
-  text(CLIENT_NAME, `a name of ${CLIENT_NAME_FORM}`),
-  clientKeys,
-);
+export const clientsSchema: z.ZodType<Clients, Clients> = z.record(commonName, clientKeys);
 
 /** An entry of `clients`. */
 export interface ClientDefinition extends Immutable<z.input<typeof clientKeys>> {}

@@ -2,7 +2,7 @@ import * as z from "zod";
 import { memberAddress } from "./addresses";
 import { CLIENT_PORT, DEFAULT_BACKUP, DEFAULT_DATA_DIR, ETCD_SOURCES, PEER_PORT, TARGETS } from "./cluster";
 import { awsSchema } from "./definition-aws";
-import { clientsSchema } from "./definition-clients";
+import { clientsSchema, commonName } from "./definition-clients";
 import { DEFAULT_DOWNLOAD_BASE_URL, RELEASE } from "./etcd-release";
 import { settingsSchema } from "./settings";
 import {
@@ -219,6 +219,16 @@ const tlsFilesKeys = keys({
   keyFile: absolutePath("/etc/etcd/tls/{member}.key"),
 });
 
+const serverTlsKeys = keys({
+  ...tlsFilesKeys.shape,
+  /**
+   * Common name in each member's `certFile`; `{member}` stands for the member's name. On AWS and over SSH,
+   * `auth: true` gives this user the role `root`, which members need for backups.
+   * @default "{member}"
+   */
+  commonName: commonName.optional(),
+});
+
 const tlsKeys = keys({
   /**
    * More DNS names and IP addresses for the members' server certificates, e.g. those of a load balancer. Cannot be
@@ -236,7 +246,7 @@ const tlsKeys = keys({
    * Your own TLS files for serving clients, as paths on each member. Needs `tls.peer` and `tls.operator`.
    * @default - from `pki/<name>`
    */
-  client: tlsFilesKeys.optional(),
+  client: serverTlsKeys.optional(),
   /** Paths of your own peer TLS files on each member. @default - from `pki/<name>` */
   peer: tlsFilesKeys.optional(),
   /** Your own TLS files for `verify` and `status`, stored locally. @default - from `pki/<name>` */
@@ -309,16 +319,18 @@ export const definitionSchema = keys({
     })
     .optional(),
   /**
-   * `true` enables etcd authentication, and creates the users `root`, `operator` and any that members need. This
-   * requires certificates from `cdktf-etcd pki`. `false` disables authentication, and `keep` leaves it as it is. If
-   * enabling it could lock out an application, or to disable it, run `cdktf-etcd roll` after `cdktf deploy`.
-   * @default - `true`; `keep` with your own certificates or `tls: false`
+   * `true` enables etcd authentication, and creates the users of `root`, the operator and the members. `false` disables
+   * it, and `keep` leaves it as it is. If enabling it could lock out an application, or to disable it, run
+   * `cdktf-etcd roll` after `cdktf deploy`. With your own certificates, `true` turns the HTTP gateway off, and a new
+   * cluster needs `auth` or `clients`.
+   * @default - `true`; `keep` with `tls: false`, or with your own certificates and without `clients`
    */
   auth: z.union([z.boolean(), z.literal("keep")], { error: "must be true, false or keep" }).optional(),
   /**
    * Up to 500 applications, by name, e.g. `shop: { readWrite: [/shop/], read: [/prices/] }`. An entry can also have
    * `password: true`, and `root: true` instead of prefixes. Each gets a certificate in `pki/`, and a user with exactly
-   * this access. Deleting an entry deletes its user. Requires authentication.
+   * this access. With your own certificates, the name is the common name of the application's certificate. Deleting an
+   * entry deletes its user. Requires `auth: true` or `auth: keep`.
    * @default - a deploy leaves the users of applications as they are
    */
   clients: clientsSchema.optional(),

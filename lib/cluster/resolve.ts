@@ -1,3 +1,4 @@
+import { resolveAccess } from "./access";
 import { urlOf } from "./addresses";
 import {
   stackId,
@@ -35,9 +36,8 @@ export type KnownMembers = (clusterName: string) => readonly MemberIndex[];
 /** Builds a `Cluster` from a validated definition, by filling in member names, addresses and defaults. */
 export function resolve(definition: ParsedDefinition, localMembers: KnownMembers = () => []): Cluster {
   const tls = resolveTls(definition);
-  const { target, etcd, learners, clients, postDeployCheck } = definition;
-  const auth = resolveAuth(definition, tls);
-  const common = { name: definition.name, learners, tls, auth, ...(clients && { clients }), postDeployCheck };
+  const { target, etcd, learners, postDeployCheck } = definition;
+  const common = { name: definition.name, learners, tls, ...resolveAccess(definition), postDeployCheck };
   const scheme = tls === undefined ? "http" : "https";
 
   if (target === "local") {
@@ -188,12 +188,6 @@ function resolveState(clusterName: string, region: string, state: NonNullable<Pa
   };
 }
 
-function resolveAuth({ auth }: ParsedDefinition, tls: Tls | undefined): Cluster["auth"] {
-  if (auth === "keep") return undefined;
-  // Without the certificates of `pki`, the names of the administrators are unknown.
-  return auth ?? (tls?.pkiFolder === undefined ? undefined : true);
-}
-
 /**
  * Returns the cluster's TLS configuration; undefined for plain HTTP. Its paths point to the user's own certificates, or
  * by default to the ones that `cdktf-etcd pki` creates.
@@ -201,7 +195,11 @@ function resolveAuth({ auth }: ParsedDefinition, tls: Tls | undefined): Cluster[
 function resolveTls({ name, target, tls }: ParsedDefinition): Tls | undefined {
   if (tls === false) return undefined;
   const { extraNames, lifetime, client, peer, operator } = tls ?? {};
-  if (client && peer && operator) return { pkiFolder: undefined, client, peer, operator };
+  if (client && peer && operator) {
+    const { commonName, ...files } = client;
+    return { pkiFolder: undefined, ...(commonName && { commonName }), client: files, peer, operator };
+  }
+
   const layout = pkiLayout({ name, target });
   const { isOnThisMachine } = TRAITS[target];
   return {

@@ -1,6 +1,6 @@
 import { Annotations, TerraformDataSource, TerraformStack, type TerraformProvider } from "cdktf";
 import { Construct } from "constructs";
-import type { AwsCluster } from "../cluster/cluster";
+import { managesAccess, type AwsCluster } from "../cluster/cluster";
 import { withCloudInit } from "../cluster/define";
 import type { CloudInitDefinition } from "../cluster/definition-cloud-init";
 import { evenCountWarning, zoneWarning } from "../cluster/members";
@@ -246,7 +246,7 @@ export class EtcdCluster extends Construct {
       if (warning !== undefined) Annotations.of(this).addWarning(warning);
     }
 
-    if (!cluster.postDeployCheck && cluster.auth === true) {
+    if (!cluster.postDeployCheck && managesAccess(cluster)) {
       const omission = cluster.clients
         ? "a deploy does not apply auth and clients"
         : "the first deploy does not enable authentication";

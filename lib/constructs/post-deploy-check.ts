@@ -2,7 +2,7 @@ import { DataAwsPartition } from "@cdktf/provider-aws/lib/data-aws-partition";
 import { Annotations, Aspects, Lazy, TerraformResource, TerraformStack } from "cdktf";
 import { Construct } from "constructs";
 import { createHash } from "node:crypto";
-import type { AwsCluster } from "../cluster/cluster";
+import { managesAccess, type AwsCluster } from "../cluster/cluster";
 import type { ClusterOutputs } from "../cluster/outputs";
 import { accessWarning } from "../project/deploy-warnings";
 import { AUTH_PENDING_VARIABLE, IS_NEW_VARIABLE, OUTPUTS_VARIABLE } from "../terraform/deploy-variables";
@@ -67,14 +67,14 @@ export function addPostDeployCheck(
   // Otherwise, the check would advise commands for the cluster in `cluster.yaml`.
   const stack =
     cluster.stackOption === undefined ? [] : ["--stack", `${cluster.name}=${cluster.stackOption}`];
-  const isPending = cluster.auth === true ? addPendingVariable(scope, cluster) : undefined;
+  const isPending = managesAccess(cluster) ? addPendingVariable(scope, cluster) : undefined;
   const clients = addPlannedClients(scope, cluster, isPending);
   const check = new TerraformData(scope, "endpoints", {
     triggersReplace: {
       changes: afterChanges.partition,
       // A removed block is no longer in `depends_on`, and `-target` can replace a member without the check.
       resources: Lazy.stringValue({ produce: () => `${digest()}-\${sha1(jsonencode(${input}.members))}` }),
-      ...(isPending === undefined ? authTrigger(cluster) : { auth: `\${${isPending} ? "pending" : "true"}` }),
+      ...(cluster.auth === true ? { auth: `\${${isPending} ? "pending" : "true"}` } : authTrigger(cluster)),
       ...clients.trigger,
     },
     provisioners: [

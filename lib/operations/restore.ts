@@ -5,17 +5,19 @@ import type { Backup, Restore } from "../backups/backup";
 import { dryRunRestore, restore as restoreMembers } from "../backups/restore";
 import type { RestoreRequest } from "../backups/restore-source";
 import type { RestoreContext } from "../backups/restore-context";
+import { isPending } from "../backups/restore-record";
 import { sourceOf } from "../backups/select";
+import type { BackupContext } from "../backups/take";
 import { checkChecksums } from "../binaries/release-tarball";
 import { refuseBlocked } from "../changes/blocked";
 import { findLeader } from "../changes/stop-all";
 import { requireAllMembers } from "../changes/unreachable";
 import { commonNameOf } from "../client";
-import type { Cluster } from "../cluster/cluster";
+import { hasOwnCertificates, type Cluster } from "../cluster/cluster";
 import { OPERATOR } from "../cluster/pki-layout";
 import { labelOf } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
-import { UsageError } from "../common/errors";
+import { ExternalError, UsageError } from "../common/errors";
 import { withHeartbeat } from "../common/heartbeat";
 import { quoteForShell } from "../common/messages";
 import { clientUrls, withEndpoints } from "../connection/connect";
@@ -25,7 +27,9 @@ import { loadCluster } from "../project/definition-file";
 import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment } from "../targets/target";
-import { restoredUsers } from "../users/restored-users";
+import { administratorsOf } from "../users/administrators";
+import { refuseOtherNames, refuseSharedCa, refuseUnfitOperator } from "../users/own-certificates";
+import { bringsUsers, restoredUsers } from "../users/restored-users";
 import {
   backupOpenOptions,
   connectionTo,
@@ -36,9 +40,12 @@ import {
 } from "./backups";
 import { afterMove } from "./next-steps";
 import type { ClusterOptions } from "./options";
+import { refuseUnsetAccess } from "./phases/new-cluster";
 import { trackChanges, type OnChange } from "./track-changes";
 import type { UpIo, UpResult } from "./up";
 import { DEFAULT_WAIT_MS, verifyCluster } from "./verify";
+
+const AS_IN_BACKUP = "to leave authentication as it is in the backup, add: auth: keep";
 
 export interface RestoreOptions extends BackupOptions, Pick<ClusterOptions, "lock"> {
   /**
@@ -106,7 +113,7 @@ export async function restore(options: RestoreOptions, io: UpIo): Promise<Restor
     context.onStep?.();
     io.onLine("verifying the cluster");
     const checks = { ...connectionTo(options), occasion: "restore", waitMs: DEFAULT_WAIT_MS } as const;
-    const verification = await verifyCluster({ ...checks, appliesClients: record.keepsUsers !== true }, io);
+    const verification = await verifyCluster({ ...checks, appliesAccess: bringsUsers(record) }, io);
 
     const { results = [] } = verification.report.checks.find(({ id }) => id === "authentication") ?? {};
     const denied = results.find(({ permanent }) => permanent);
@@ -163,14 +170,18 @@ async function withRestore<T>(
     await deployment.preflight(dryRun);
     // This comes second, because the preflight has more exact advice for some causes, such as a closed folder.
     refuseBlocked(deployment.blocked);
+    const last = await deployment.readRestore();
+    if (!isPending(last)) refuseUnsetAccess(cluster, deployment, AS_IN_BACKUP);
 
     onChange("cluster");
     await ensureCertificates(cluster, { ...options, dryRun }, io);
-    const last = await deployment.readRestore();
-    return withContext(cluster, store, options, io, (context) =>
-      work(request, last, {
+    return withContext(cluster, store, options, io, async (context) => {
+      // A refusal must not keep the members of an unfinished restore stopped.
+      if (!isPending(last)) await checkOwnCertificates(cluster, deployment, context);
+      return work(request, last, {
         ...context,
         cluster,
+        administrators: administratorsOf(cluster),
         withUsers,
         withoutUndo,
         ...optionsToRepeat(options),
@@ -179,10 +190,10 @@ async function withRestore<T>(
         timeoutMs: open.timeoutMs,
         isTimeoutGiven: open.isTimeoutGiven,
         operator: () => operatorOf(cluster, options),
-        users: restoredUsers(cluster, context),
+        users: restoredUsers(cluster, context, () => deployment.markClientsDue?.()),
         confirm: () => io.ask(`To restore ${labelOf(cluster)}, type the cluster's name:`, cluster.name),
-      }),
-    );
+      });
+    });
   };
 
   const target = await targetOf(cluster);
@@ -194,6 +205,23 @@ async function withRestore<T>(
       ),
     ),
   ).catch(throwAccessError);
+}
+
+/** @throws {UsageError} if the members would start with authentication, but their certificates are not safe for it */
+async function checkOwnCertificates(
+  cluster: Cluster,
+  { readPeerCas }: Deployment,
+  { withClient }: BackupContext,
+): Promise<void> {
+  if (!hasOwnCertificates(cluster)) return;
+  refuseUnfitOperator(cluster, true);
+  if (cluster.auth !== true) return;
+
+  await refuseSharedCa(cluster, readPeerCas);
+  await withClient((client) => refuseOtherNames(client, cluster)).catch((error: unknown) => {
+    // The members may be down, or not deployed yet.
+    if (!(error instanceof ExternalError)) throw error;
+  });
 }
 
 function operatorOf({ tls }: Cluster, options: BackupOptions): Operator {

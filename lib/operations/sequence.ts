@@ -7,12 +7,12 @@ import { requireReachable } from "../changes/unreachable";
 import { refuseClientProblems } from "../users/wanted-clients";
 import { applyQuestion } from "../project/io";
 import { afterFirstDeploy, afterMove } from "./next-steps";
-import { authentication } from "./phases/authentication";
+import { access } from "./phases/access";
 import { backupFirst } from "./phases/backup-first";
 import { cancelRestore } from "./phases/cancel-restore";
 import { cleanUp } from "./phases/clean-up";
-import { clients } from "./phases/clients";
 import { etcdVersion } from "./phases/etcd-version";
+import { gateway } from "./phases/gateway";
 import { infrastructure } from "./phases/infrastructure";
 import { leavingMembers } from "./phases/leaving-members";
 import { members } from "./phases/members";
@@ -32,8 +32,8 @@ const PHASES: readonly Phase[] = [
   etcdVersion, // enables or cancels a downgrade
   members, // all other steps: start, join, restart and leave, one member at a time
   cleanUp, // former members, and files that need no restart
-  clients, // after all repairs, and before authentication would lock them out
-  authentication, // needs a quorum, and the certificates that the members now have
+  gateway, // only reviews what the restarts do to the HTTP gateway
+  access, // after all repairs: it needs a quorum, and the certificates that the members now have
   openWatches, // restarts the members whose watches have outlived their access
 ];
 

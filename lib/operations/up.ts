@@ -16,7 +16,7 @@ import type { Io } from "../project/io";
 import { selectMembers } from "../project/options";
 import { targetOf } from "../targets";
 import { isRunByTerraform } from "../terraform/deploy-variables";
-import { enableAfterDeploy } from "./auth/after-deploy";
+import { applyAfterDeploy } from "./auth/after-deploy";
 import { openOptions, timeoutOf, type ClusterOptions } from "./options";
 import type { ChangeContext, ChangeOptions } from "./phases/phase";
 import { change, type ChangeResult } from "./sequence";
@@ -54,7 +54,7 @@ export interface UpResult extends ChangeResult {
   readonly verification?: Verification | undefined;
 }
 
-type ChangeRequest = Pick<ChangeOptions, "command" | "restart" | "endsWatches" | "appliesClients">;
+type ChangeRequest = Pick<ChangeOptions, "command" | "restart" | "endsWatches" | "appliesAccess">;
 
 export type UpIo = Io & VerifyProgress;
 
@@ -70,12 +70,7 @@ export async function up(options: UpOptions, io: UpIo): Promise<UpResult> {
     const command = quotedCommand(options.dryRun === true ? "up --dry-run" : "up");
     throw new UsageError("`up` does not deploy your own stack", { remedy: `run ${command}` });
   }
-  return deploy(
-    await loadCluster(options),
-    { command: "up", restart: [], appliesClients: true },
-    options,
-    io,
-  );
+  return deploy(await loadCluster(options), { command: "up", restart: [], appliesAccess: true }, options, io);
 }
 
 /**
@@ -88,9 +83,9 @@ export async function roll({ members = [], ...options }: RollOptions, io: UpIo):
   const cluster = await loadCluster(options);
   // A misspelt name is refused before the lock is taken.
   selectMembers(cluster, members);
-  // A restart must not apply an edit of `clients` that nobody has asked for.
-  const appliesClients = members !== "all" && members.length === 0;
-  return deploy(cluster, { command: "roll", restart: members, appliesClients }, options, io);
+  // A restart must not apply an edit of `clients` or `auth` that nobody has asked for.
+  const appliesAccess = members !== "all" && members.length === 0;
+  return deploy(cluster, { command: "roll", restart: members, appliesAccess }, options, io);
 }
 
 function headline(cluster: Cluster): string {
@@ -129,18 +124,14 @@ async function finishUnchecked(
   io: UpIo,
 ): Promise<void> {
   const check = checkAfter(result, options);
-  let isAuthPending = result.pendingAuth !== undefined;
-  let { clientProblems } = result;
+  const { pending, clients } = result.access ?? {};
   // Only the members of a new cluster are worth the wait.
-  if (check !== undefined && result.pendingAuth?.isNew === true) {
-    const enabled = await enableAfterDeploy(check, true, io);
-    ({ isAuthPending, clientProblems } = enabled);
-    if (enabled.hasOpenWatches === true) printWarning(openWatchesWarning(restartNeedsDowntime(cluster)));
-  }
+  const applied = check && pending?.isNew === true ? await applyAfterDeploy(check, pending, io) : undefined;
+  if (applied?.hasOpenWatches === true) printWarning(openWatchesWarning(restartNeedsDowntime(cluster)));
 
   io.onLine(uncheckedWarning(cluster));
-  refuseClientProblems(clientProblems);
-  if (cluster.auth === undefined || !isAuthPending) return;
+  refuseClientProblems(applied?.clientProblems ?? clients?.problems);
+  if (pending === undefined || applied?.isPending === false) return;
   throw new ExternalError("the resources exist, but auth was not applied: cannot connect to a quorum", {
     remedy: authReminder(cluster, commandFor("roll")),
   });
@@ -177,7 +168,7 @@ export async function withCluster<T>(
 }
 
 /**
- * Enables authentication if that is still pending, waits for the cluster to become healthy, and returns the result of
+ * Applies `clients` and `auth` if that is still pending, waits for the cluster to become healthy, and returns the result of
  * the checks. Returns undefined without checking if `result.outputs` is not set, e.g. after a dry run.
  */
 export async function verifyChanges(
@@ -188,15 +179,14 @@ export async function verifyChanges(
   const check = checkAfter(result, options);
   if (check === undefined) return undefined;
 
-  const { pendingAuth } = result;
-  const { waitMs } =
-    pendingAuth === undefined ? check : await enableAfterDeploy(check, pendingAuth.isNew, io);
+  const pending = result.access?.pending;
+  const { waitMs } = pending === undefined ? check : await applyAfterDeploy(check, pending, io);
   return verifyCluster({ ...check, waitMs }, io);
 }
 
 /** Returns how to connect after a change, and how long to wait; undefined if there is nothing to check. */
 function checkAfter(result: ChangeResult, options: UpOptions): VerifyClusterOptions | undefined {
-  const { outputs: deployed, resources, appliesClients, knownUsers } = result;
+  const { outputs: deployed, resources, access } = result;
   if (deployed === undefined) return undefined;
 
   const isBooting = resources.some(
@@ -207,5 +197,6 @@ function checkAfter(result: ChangeResult, options: UpOptions): VerifyClusterOpti
 
   const { cluster, stack, user } = options;
   const occasion = isRunByTerraform() ? "deploy" : "change";
-  return { cluster, stack, user, deployed, waitMs, occasion, appliesClients, knownUsers };
+  const ofAccess = { appliesAccess: access !== undefined, knownUsers: access?.clients?.found };
+  return { cluster, stack, user, deployed, waitMs, occasion, ...ofAccess };
 }

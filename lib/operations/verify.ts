@@ -138,12 +138,12 @@ function earliestExpiry({ certificates = [] }: VerificationReport): Date | undef
 }
 
 function withTolerances(connection: ClusterConnection, options: ConnectionOptions): ClusterConnection {
-  const { occasion, appliesClients = false, knownUsers } = options;
+  const { occasion, appliesAccess = false, knownUsers } = options;
   if (connection.expectation === undefined) return connection;
   const clients = connection.expectation.clients && {
     ...connection.expectation.clients,
     knownUsers,
-    toleratesDifferences: occasion !== undefined && !appliesClients,
+    toleratesDifferences: occasion !== undefined && !appliesAccess,
     toleratesUndeclared: occasion !== undefined,
   };
   // The command may be a repair, so problems of the disks must not fail it.
@@ -160,7 +160,8 @@ async function notVerifiedError(reason: string, accessAdvice: string, options: C
     `${accessAdvice}; then run the same command again`,
   ];
   // A machine that cannot verify the cluster cannot have applied `auth` either.
-  if (auth !== undefined) remedy.push(authReminder({ auth, clients }, commandFor("roll")));
+  if (auth !== undefined || clients !== undefined)
+    remedy.push(authReminder({ auth, clients }, commandFor("roll")));
   if (postDeployCheck) remedy.push("to deploy without the check, set postDeployCheck: false");
 
   return new ExternalError(`cluster ${labelOf(deployed)} is not verified: ${reason}`, {

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import type { Cluster } from "../cluster/cluster";
+import { hasManagedPki, type Cluster } from "../cluster/cluster";
 import { pkiLayout, type PkiLayout } from "../cluster/pki-layout";
 import { labelOf, TRAITS } from "../cluster/traits";
 import { CdktfEtcdError, ExternalError } from "../common/errors";
@@ -54,7 +54,7 @@ export async function ensureCertificates(
 
 /**
  * Creates the missing certificates of `clients`, with their passwords. A failure is only a warning: it must not block a
- * repair, and the files of an application need not be on every machine that deploys.
+ * repair, and the files of an existing user need not be on every machine that deploys. A new client then gets no user.
  *
  * @param options.names the clients to create them for. @default - all
  */
@@ -63,7 +63,7 @@ export async function ensureClientCertificates(
   { dryRun = false, names }: { readonly dryRun?: boolean; readonly names?: readonly string[] },
   { signal, onLine }: Progress,
 ): Promise<void> {
-  if (cluster.clients === undefined || names?.length === 0) return;
+  if (cluster.clients === undefined || !hasManagedPki(cluster) || names?.length === 0) return;
   const { missingClientLeaves } = await import("../pki/inventory.js");
   const { issueLeaves } = await import("../pki/issue.js");
   const { planPki } = await import("../pki/plan.js");

@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import { forbidsGateway } from "../cluster/access";
 import { urlOf } from "../cluster/addresses";
 import { hasManagedPki, initialCluster, tlsFilesOf, type Cluster, type Member } from "../cluster/cluster";
 import { plainHttpSettings } from "../cluster/plain-http";
@@ -34,7 +35,11 @@ type Values = Readonly<Record<string, string>>;
 export function renderEnvFile(cluster: Cluster, member: Member, options: EnvFileOptions): string {
   const { release } = options;
   const values = { ...memberValues(cluster, member, options), ...tlsValues(cluster, member) };
-  const defined = { ...plainHttpSettings(cluster, member), ...cluster.etcd.settings };
+  const defined = {
+    ...plainHttpSettings(cluster, member),
+    ...cluster.etcd.settings,
+    ...(forbidsGateway(cluster) && { enableGrpcGateway: false }),
+  };
   const settings = Object.fromEntries(settingVariables(defined, release, cluster.target));
 
   refuseUnwritable(Object.entries({ ...values, ...settings }));

@@ -152,6 +152,16 @@ export class Terraform {
     }
   }
 
+  /**
+   * Marks a resource in the state, so that the next apply replaces it. One that is not in the state is ignored.
+   *
+   * @throws {ExternalError} if the state cannot be changed
+   */
+  async taint(address: string): Promise<void> {
+    const result = await this.run(["taint", "-no-color", "-allow-missing", address]);
+    if (result.exitCode !== 0) throw this.failure("taint", result);
+  }
+
   private get env(): NodeJS.ProcessEnv {
     const automation = { CHECKPOINT_DISABLE: "1", TF_IN_AUTOMATION: "1" };
     return {

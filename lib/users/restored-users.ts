@@ -3,22 +3,24 @@ import { readWrite } from "../access/client-advice";
 import { declarationOf } from "../access/client-words";
 import { markedClients } from "../access/clients";
 import { etcdctlCommand } from "../access/commands";
-import { ROOT } from "../access/users";
+import { listPermissions, type GrantReport } from "../access/list-permissions";
 import type { Authentication } from "../backups/auth-buckets";
 import { isRootIn, listOf } from "../backups/authentication";
+import type { Restore } from "../backups/backup";
 import type { RestoredUsers } from "../backups/restore-context";
 import type { BackupContext } from "../backups/take";
-import { conflictOf, managedUsers, memberUsers, updateUsers } from "../changes/member-users";
+import { conflictOf, updateUsers } from "../changes/member-users";
+import { forbidsGateway, keepAuthEdit } from "../cluster/access";
 import type { Cluster } from "../cluster/cluster";
-import { OPERATOR, pkiLayout } from "../cluster/pki-layout";
+import { pkiLayout } from "../cluster/pki-layout";
 import { quotedCommand } from "../common/advice";
 import { CdktfEtcdError, ExternalError, UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
 import type { LeafPlan } from "../pki/plan";
 import { ignoreOwnError } from "../project/definition-file";
-import { applyAuth, lockedOut, lockoutWarning, type AuthRequest } from "./authentication";
-import { applyClients, reviewChanges } from "./clients";
-import { listPermissions, type GrantReport } from "../access/list-permissions";
+import { applyAccess } from "./access";
+import { administratorsOf, memberUsers } from "./administrators";
+import { lockedOut, lockoutWarning, UNKNOWN_APPLICATIONS_WARNING } from "./authentication";
 
 /**
  * Warning that clients that log in with a password must restart after a restore. Their requests hang otherwise, because
@@ -28,34 +30,49 @@ import { listPermissions, type GrantReport } from "../access/list-permissions";
  */
 const RESTART_WARNING = "warning: after the restore, restart clients that log in with a password";
 
-/** The plan of a restore has shown its users, and who is locked out. */
-const ALREADY_CONFIRMED: AuthRequest = { isNew: false, review: () => undefined };
+/** Whether users take effect with a restore: those of the backup, or any if it enables authentication. */
+export const bringsUsers = ({
+  keepsUsers,
+  enablesAuth,
+}: Pick<Restore, "keepsUsers" | "enablesAuth">): boolean => keepsUsers !== true || enablesAuth === true;
 
-export function restoredUsers(cluster: Cluster, context: BackupContext): RestoredUsers {
+/** @param markClientsDue is called after `clients` is applied */
+export function restoredUsers(
+  cluster: Cluster,
+  context: BackupContext,
+  markClientsDue?: () => Promise<void> | undefined,
+): RestoredUsers {
   const { withClient, signal } = context;
   let lostAccess: string[] = [];
   let returningRoots: string[] = [];
-  let appliesClients = false;
 
   return {
-    async review(state, { keepsUsers = false, keepsAuth = false }, before, onLine = context.onLine) {
+    async review(state, plan, before, onLine = context.onLine) {
+      const keepsUsers = !bringsUsers(plan);
       const { isEnabled, users } = state;
       if (!keepsUsers) refuseConflicts(state, cluster);
       lostAccess = [];
 
       const { clients } = cluster;
-      appliesClients = clients !== undefined && !keepsUsers;
+      const appliesClients = clients !== undefined && !keepsUsers;
       if (appliesClients) describeClients(state, cluster).forEach((line) => onLine(line));
 
       const applications = [
         ...lockedOut(cluster, [], []).map(({ owner }) => owner),
         ...Object.keys(clients ?? {}),
       ];
-      const known = [ROOT, OPERATOR, ...applications, ...cluster.members.map(({ name }) => name)];
+      const known = [
+        ...administratorsOf(cluster).names,
+        ...applications,
+        ...cluster.members.map(({ name }) => name),
+      ];
       returningRoots = [...users.keys()].filter(
         (name) => !keepsUsers && isRootIn(state, name) && !isRootIn(before, name) && !known.includes(name),
       );
-      if (!isEnabled && !keepsAuth) return;
+      if (!isEnabled && plan.keepsAuth !== true) return;
+      if (plan.enablesAuth === true && forbidsGateway(cluster)) {
+        onLine(`${UNKNOWN_APPLICATIONS_WARNING}; the HTTP gateway will be off`);
+      }
 
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
       const leaves = keepsUsers || appliesClients ? [] : lockedOut(cluster, [...users.keys()], withPassword);
@@ -75,10 +92,7 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
       lostAccess = describeEntries(cluster, leaves, present);
     },
 
-    apply: () =>
-      cluster.auth === true
-        ? applyToRestored(cluster, appliesClients, context)
-        : addMemberUsers(cluster, context),
+    apply: (restore) => applyToRestored(cluster, bringsUsers(restore), context, markClientsDue),
 
     advise() {
       const { onLine } = context;
@@ -98,7 +112,8 @@ export function restoredUsers(cluster: Cluster, context: BackupContext): Restore
 function describeClients({ users, roles }: Authentication, cluster: Cluster): string[] {
   const declared = Object.keys(cluster.clients ?? {});
   const marked = markedClients([...roles.keys()]);
-  const others = [...users.keys()].filter((name) => ![...managedUsers(cluster), ...declared].includes(name));
+  const known = [...administratorsOf(cluster).names, ...declared];
+  const others = [...users.keys()].filter((name) => !known.includes(name));
   const deleted = others.filter((name) => marked.includes(name));
   const kept = others.filter((name) => !marked.includes(name));
 
@@ -113,13 +128,18 @@ function describeClients({ users, roles }: Authentication, cluster: Cluster): st
 }
 
 function refuseConflicts({ users }: Authentication, cluster: Cluster): void {
-  const conflicts = managedUsers(cluster).flatMap((name) =>
-    conflictOf(name, users.get(name)?.roles ?? [], Boolean(users.get(name)?.passwordHash)),
+  if (cluster.auth !== true) return;
+
+  const { names, operator } = administratorsOf(cluster);
+  const conflicts = names.flatMap((name) =>
+    conflictOf(name, users.get(name)?.roles ?? [], Boolean(users.get(name)?.passwordHash), operator),
   );
   if (conflicts.length > 0) {
     throw new UsageError(
       `auth: true does not accept users in this backup that an application may have created: ${joinAnd(conflicts)}`,
-      { remedy: `set auth: keep for the restore; then set auth: true again, and run ${quotedCommand("up")}` },
+      {
+        remedy: `set ${keepAuthEdit(cluster)} for the restore; then set auth: true again, and run ${quotedCommand("up")}`,
+      },
     );
   }
 }
@@ -149,7 +169,7 @@ function describeEntries(
 
 /** Creates the users of members that are newer than the restored backup, if that backup has authentication. */
 async function addMemberUsers(cluster: Cluster, context: BackupContext): Promise<void> {
-  const wanted = memberUsers(cluster, cluster.tls?.operator, cluster.members);
+  const wanted = memberUsers(cluster);
   if (wanted === undefined) return;
   // The backup may lock the operator out. The check at the end reports that, and any user that is still missing.
   await context
@@ -158,26 +178,30 @@ async function addMemberUsers(cluster: Cluster, context: BackupContext): Promise
 }
 
 /**
- * Applies `auth: true` to the restored cluster, which may lack the users of new members.
+ * Applies the definition to the restored cluster, which may lack the users of new members.
  *
- * @param appliesClients whether to apply `clients` too. The check at the end reports their problems.
+ * @param hasNewUsers whether to apply `clients` too. The check at the end reports their problems.
  * @throws {ExternalError} if that fails
  */
 async function applyToRestored(
   cluster: Cluster,
-  appliesClients: boolean,
+  hasNewUsers: boolean,
   context: BackupContext,
+  markClientsDue?: () => Promise<void> | undefined,
 ): Promise<void> {
-  try {
-    await context.withClient((client) => applyAuth(client, cluster, ALREADY_CONFIRMED, context));
-    if (!appliesClients) return;
+  const clients = hasNewUsers ? cluster.clients : undefined;
+  if (cluster.auth !== true) await addMemberUsers(cluster, context);
+  if (cluster.auth !== true && clients === undefined) return;
 
-    const { signal, onLine } = context;
-    const request = { isNew: false, review: reviewChanges(cluster, { signal, onLine }) };
-    await context.withClient((client) => applyClients(client, cluster, request, context));
+  try {
+    const request = { occasion: "restore", isNew: false } as const;
+    await context
+      .withClient((client) => applyAccess(client, { ...cluster, clients }, request, context))
+      // Even a part of an edit must be undone with it.
+      .finally(() => clients && markClientsDue?.());
   } catch (cause) {
     if (!(cause instanceof CdktfEtcdError)) throw cause;
-    const keys = appliesClients ? "auth: true and clients" : "auth: true";
+    const keys = joinAnd([...(cluster.auth === true ? ["auth: true"] : []), ...(clients ? ["clients"] : [])]);
     // The advice of the cause may be to repeat the command.
     throw new ExternalError(`the data is restored, but ${keys} may not be applied: ${cause.message}`, {
       remedy: `do not restore again; run ${quotedCommand("up")}`,

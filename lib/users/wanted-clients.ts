@@ -6,10 +6,11 @@ import type { ClientProblem } from "../access/compare-clients";
 import { ALL_KEYS, type Permission } from "../access/permissions";
 import { parsePrefix } from "../common/prefix";
 import { prefixRange } from "../client";
-import type { Cluster } from "../cluster/cluster";
+import { hasOwnCertificates, type Cluster } from "../cluster/cluster";
 import type { ClientDefinition } from "../cluster/definition-clients";
 import { pkiLayout, type PkiLayout } from "../cluster/pki-layout";
 import { CdktfEtcdError, UsageError, type Diagnostic } from "../common/errors";
+import { pkiAdvice } from "../pki/advice";
 import { clientLeaf } from "../pki/inventory";
 import { lacksCaKey } from "../project/certificates";
 import { readPassword } from "../project/credentials";
@@ -18,23 +19,35 @@ import { readPassword } from "../project/credentials";
  * Returns the clients that a definition declares. A problem with a client's files does not throw, because it must not
  * block anything else.
  *
- * @param isPreview whether the caller has yet to create the missing certificates, with their passwords
+ * @param mayIssue whether missing certificates can still be created, with their passwords, if the CA key is here
  */
-export function wantedClients(cluster: Cluster, isPreview = false): WantedClient[] {
+export function wantedClients(cluster: Cluster, mayIssue = true): WantedClient[] {
   const layout = pkiLayout(cluster);
-  const canIssue = isPreview && !lacksCaKey(layout);
+  const canIssue = mayIssue && !lacksCaKey(layout);
   return Object.entries(cluster.clients ?? {}).map(([name, entry]) => {
     const { root = false, password = false } = entry;
+    const permissions = root ? [ALL_KEYS] : permissionsOf(entry);
+    const access = { name, isRoot: root, permissions, passwordFile: undefined };
+    if (hasOwnCertificates(cluster)) return { ...access, hasOwnCertificate: true };
+
+    const lacksCertificate = !existsSync(layout.client(name).certFile);
     const client = {
-      name,
-      isRoot: root,
-      permissions: root ? [ALL_KEYS] : permissionsOf(entry),
-      passwordFile: password ? layout.passwordFile(name) : undefined,
-      lacksCertificate: !existsSync(layout.client(name).certFile),
+      ...access,
+      lacksCertificate,
+      whyNotCreated: lacksCertificate && !canIssue ? missingCertificate(name, cluster) : undefined,
       problem: certificateProblem(name, password, layout),
     };
-    return password ? { ...client, ...passwordOf(name, layout, canIssue) } : client;
+    if (!password) return client;
+    return { ...client, passwordFile: layout.passwordFile(name), ...passwordOf(name, layout, canIssue) };
   });
+}
+
+function missingCertificate(name: string, cluster: Cluster): Diagnostic {
+  const { folder, client } = pkiLayout(cluster);
+  return {
+    message: `${client(name).certFile} not found, and cannot be created here`,
+    remedy: `${pkiAdvice(cluster).init} on a machine with the CA keys, copy ${folder} from there, and run this command again`,
+  };
 }
 
 function permissionsOf({ read = [], readWrite = [] }: ClientDefinition): Permission[] {

@@ -186,6 +186,8 @@ export interface ClusterExpectation {
   readonly memberUsers?: readonly string[] | undefined;
   /** Whether etcd authentication should be enabled (`true`) or disabled (`false`). @default - not compared */
   readonly auth?: boolean | undefined;
+  /** @internal Without `auth`: whether to warn if authentication is off. @default false */
+  readonly warnsIfOpen?: boolean | undefined;
   /** @internal What the definition says about applications. @default - their users are not compared */
   readonly clients?: ClientsExpectation | undefined;
   /** Whether `cdktf-etcd roll` only restarts a member with `--allow-downtime`. For advice. @default false */
@@ -216,7 +218,7 @@ export interface ClientsExpectation {
   readonly ours: readonly string[];
   /** The users as this command has read them before. @default - it has not */
   readonly knownUsers?: ClientsState | undefined;
-  /** Whether a declared user that differs from its entry is only a warning. */
+  /** Whether a difference from `clients` or `auth` is only a warning, because the command does not apply them. */
   readonly toleratesDifferences: boolean;
   /** Whether a user that no definition has declared is only a warning. */
   readonly toleratesUndeclared: boolean;

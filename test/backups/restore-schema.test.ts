@@ -27,6 +27,7 @@ describe("parseRestore", () => {
       usersIn: UNDO,
       replacesUsers: false,
       keepsAuth: true,
+      enablesAuth: true,
       replacesUnfinished: true,
       undo: UNDO,
       liveUndo: UNDO,

@@ -22,8 +22,8 @@ export function declare(program: CliCommand): void {
 Locally and over SSH, this also applies changes in the definition, like \`cdktf-etcd up\`.
 On AWS, it does what \`cdktf deploy\` leaves out: it promotes new members, replaces outdated
 instances, and removes members that are no longer defined.
-It also applies the setting auth, and restarts the members whose watches have lost their access.
-It applies clients only without members and without --all.
+It also restarts the members whose watches have lost their access.
+It applies the keys clients and auth only without members and without --all.
 `,
     );
 }

@@ -56,7 +56,7 @@ export function declare(program: CliCommand): void {
 
 interface VerifyCommandOptions extends Omit<
   VerifyClusterOptions,
-  "checks" | "skip" | "waitMs" | "occasion" | "appliesClients"
+  "checks" | "skip" | "waitMs" | "occasion" | "appliesAccess"
 > {
   readonly postDeploy?: boolean | undefined;
   /** The duration of `--wait`; `true` if the option has no value. */
@@ -101,9 +101,10 @@ async function parseAndVerify(options: VerifyCommandOptions, signal: AbortSignal
   const io = { signal, onLine: printLine, showWait };
   if (options.postDeploy !== true) return verifyCluster(parsed, io);
 
-  const { enableAfterDeploy } = await import("../../operations/auth/after-deploy.js");
-  const afterDeploy = { ...parsed, occasion: "deploy", appliesClients: true } as const;
-  const { waitMs } = await enableAfterDeploy(afterDeploy, process.env[IS_NEW_VARIABLE] === "true", io);
+  const { applyAfterDeploy } = await import("../../operations/auth/after-deploy.js");
+  const afterDeploy = { ...parsed, occasion: "deploy", appliesAccess: true } as const;
+  const isNew = process.env[IS_NEW_VARIABLE] === "true";
+  const { waitMs } = await applyAfterDeploy(afterDeploy, { occasion: "deploy", isNew }, io);
   return verifyCluster({ ...afterDeploy, waitMs }, io);
 }
 

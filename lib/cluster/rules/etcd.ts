@@ -1,5 +1,6 @@
 import { quotedCommand } from "../../common/advice";
 import { joinAnd } from "../../common/messages";
+import { definesOwnCertificates, resolveAccess } from "../access";
 import {
   DEFAULT_DOWNLOAD_BASE_URL,
   DEFAULT_RELEASE,
@@ -212,18 +213,32 @@ export const etcdRules: readonly Rule[] = [
       yield issueAt("tls.lifetime", "has no effect with your own certificates", "remove it");
     }
   },
-  function* authNeedsManagedCertificates({ auth, tls }) {
+  function* authNeedsTls({ auth, tls }) {
     if (auth === true && tls === false) {
       yield issueAt(
         "auth",
-        "needs the certificates of `cdktf-etcd pki`: with tls: false, no user could log in",
+        "needs TLS: with tls: false, no user could log in",
         `set auth: false; if the cluster already has TLS, run ${quotedCommand("up")} with that edit alone first`,
       );
-    } else if (auth === true && tls !== false && tls?.client !== undefined) {
+    }
+  },
+  function* gatewayNeedsManagedCertificates(definition) {
+    const isOn = definition.etcd.settings.enableGrpcGateway === true;
+    if (isOn && definesOwnCertificates(definition) && resolveAccess(definition).auth === true) {
       yield issueAt(
-        "auth",
-        "needs the certificates of `cdktf-etcd pki`: with your own certificates, no user could log in",
-        `remove it, then create the users and run ${quotedCommand("etcdctl auth enable")}: see "Enable it by hand" in docs/applications.md`,
+        "etcd.settings.enableGrpcGateway",
+        "must not be true with your own certificates and authentication: the gateway runs requests as the member's user",
+        "remove it; for Patroni, see docs/patroni.md#your-own-certificates",
+      );
+    }
+  },
+  function* peersHaveTheirOwnCa(definition) {
+    const { client, peer } = definition.tls || {};
+    if (client !== undefined && client.caFile === peer?.caFile && resolveAccess(definition).auth === true) {
+      yield issueAt(
+        "tls.peer.caFile",
+        "must differ from tls.client.caFile with authentication: a client could connect as a peer, and bypass its permissions",
+        "use a separate CA for peers; in a running cluster, set auth: keep until you have followed docs/certificates.md#give-the-peers-their-own-ca",
       );
     }
   },

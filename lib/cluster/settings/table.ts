@@ -228,7 +228,7 @@ export const SETTINGS = {
   /**
    * Enable the gRPC gateway (JSON over HTTP) on the client URL. Patroni needs it. With `tls: false`, every web page
    * that is open on a machine with access to the client URL can write to it.
-   * @default true - false with `tls: false`
+   * @default true - false with `tls: false`, or with your own certificates and `auth: true`
    */
   enableGrpcGateway: setting("ETCD_ENABLE_GRPC_GATEWAY", boolean()),
   /** Report the member as not serving during a defragmentation, so that clients use other members. @default false */

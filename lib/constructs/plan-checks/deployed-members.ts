@@ -26,6 +26,7 @@ import type { Instance } from "@cdktf/provider-aws/lib/instance";
 import { Lazy, TerraformIterator, TerraformStack, Token } from "cdktf";
 import type { Postcondition, Precondition } from "cdktf";
 import { Construct } from "constructs";
+import { UNSET_ACCESS } from "../../cluster/access";
 import type { AwsCluster, Member } from "../../cluster/cluster";
 import {
   LINE_SUPPORT,
@@ -107,7 +108,12 @@ export class DeployedMembers extends Construct {
     // Conditions need a block. This one sends no request, and does not depend on resources whose plan may fail.
     new DataAwsPartition(this, "members", {
       lifecycle: {
-        precondition: [this.addAddressCheck(), this.addTerminatedMemberCheck(names), this.addReleaseCheck()],
+        precondition: [
+          this.addAddressCheck(),
+          this.addTerminatedMemberCheck(names),
+          this.addReleaseCheck(),
+          ...this.accessConditions(),
+        ],
       },
     });
 
@@ -121,6 +127,15 @@ export class DeployedMembers extends Construct {
   /** Terraform expression for whether the plan found no member. A member keeps its interface without an instance. */
   get isEmpty(): string {
     return `length(${this.interfaceIds}) == 0`;
+  }
+
+  /** Returns a condition that fails the first deploy if the definition does not say who may use the keys. */
+  private accessConditions(): Precondition[] {
+    if (this.cluster.isAccessUnset !== true) return [];
+
+    // Terraform does not wrap lines that start with a space.
+    const lines = [`${UNSET_ACCESS.message}:\n`, ...UNSET_ACCESS.remedies.map((remedy) => `  ${remedy}`)];
+    return [{ condition: `\${!(${this.isEmpty})}`, errorMessage: lines.join("\n") }];
   }
 
   /** Makes `terraform plan` fail for a deployed cluster if a tag of an EC2 instance is "known after apply". */

@@ -1,8 +1,10 @@
 import { applyChanges } from "../../changes/apply";
-import type { ClusterState } from "../../changes/cluster-state";
+import { votersOf, type ClusterState } from "../../changes/cluster-state";
 import { largestDatabaseBytes } from "../../changes/time-limit";
+import { hasOwnCertificates } from "../../cluster/cluster";
 import { TRAITS } from "../../cluster/traits";
 import { NO_WORK } from "../../targets/target";
+import { memberUsers } from "../../users/administrators";
 import type { Phase, RunState } from "./phase";
 
 /**
@@ -20,9 +22,14 @@ export const members: Phase = (survey, { cluster, options, io, backUp }) => {
     { hasQuorum, listed }: ClusterState,
     former: readonly string[],
   ): Promise<void> => {
-    if (users !== undefined && hasQuorum && scope === "all") {
-      await machines.etcd.updateUsers(listed, { wanted: users.wanted, former });
-    }
+    if (users === undefined || !hasQuorum || scope !== "all") return;
+
+    // The phase `access` creates the other users of own certificates, after it has checked their names.
+    const joining = cluster.members.filter(
+      ({ name }) => !votersOf(listed).some((voter) => voter.name === name),
+    );
+    const wanted = hasOwnCertificates(cluster) ? (memberUsers(cluster, joining) ?? []) : users.wanted;
+    await machines.etcd.updateUsers(listed, { wanted, former });
   };
 
   const run = async (state: RunState): Promise<void> => {

@@ -2,13 +2,15 @@
 import { existsSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { refuseEmptyCluster } from "../../backups/empty-cluster";
+import { UNSET_ACCESS } from "../../cluster/access";
+import type { Cluster } from "../../cluster/cluster";
 import { TRAITS } from "../../cluster/traits";
 import { quotedCommand } from "../../common/advice";
 import { UsageError } from "../../common/errors";
 import { definitionFile } from "../../project/definition-file";
 import { backupsDirOf, stateDirOf } from "../../project/folders";
 import { readLocalRecord } from "../../project/local-record";
-import { NO_WORK } from "../../targets/target";
+import { NO_WORK, type Deployment } from "../../targets/target";
 import type { ChangeContext, PhaseWork } from "./phase";
 
 /**
@@ -16,9 +18,10 @@ import type { ChangeContext, PhaseWork } from "./phase";
  * existing `pki/` is one of the signs.
  *
  * @throws {ExternalError} if the cluster has backups
- * @throws {UsageError} if a local cluster has its data in a different folder
+ * @throws {UsageError} if a local cluster has its data in a different folder, or see {@link refuseUnsetAccess}
  */
 export async function newCluster({ cluster, deployment, options }: ChangeContext): Promise<PhaseWork> {
+  refuseUnsetAccess(cluster, deployment);
   if (deployment.isNew !== true) return NO_WORK;
 
   await refuseEmptyCluster(deployment.backups(), await deployment.readRestore());
@@ -36,6 +39,22 @@ export async function newCluster({ cluster, deployment, options }: ChangeContext
     `  if ${cluster.name} has had data, run ${quotedCommand("restore --from FILE")} instead: see docs/recovery.md#all-machines-are-lost`,
   ];
   return { ...NO_WORK, summary };
+}
+
+/**
+ * Keeps a command from creating an open cluster by default. On AWS, Terraform's plan does that.
+ *
+ * @throws {UsageError} if a new cluster has the user's own certificates, but neither `clients` nor `auth`
+ */
+export function refuseUnsetAccess(
+  { isAccessUnset }: Cluster,
+  { isNew, isUnfinished }: Deployment,
+  ...otherRemedies: string[]
+): void {
+  if (isAccessUnset !== true || (isNew !== true && isUnfinished !== true)) return;
+  throw new UsageError(UNSET_ACCESS.message, {
+    remedy: [...UNSET_ACCESS.remedies, ...otherRemedies].join("\n"),
+  });
 }
 
 /** Throws if a local cluster of this name has members or backups beside or above its definition, or above here. */

@@ -36,9 +36,9 @@ export const openWatches: Phase = async (survey, context, earlier) => {
   const { machines, clusterState } = survey;
   const { cluster, options } = context;
 
-  const enablesAuth = earlier.some((work) => work.enablesAuth);
+  const [change] = earlier.flatMap((work) => work.endsWatchesAfter ?? []);
   const mark = await markIn(clusterState, machines);
-  const leavesMark = enablesAuth || earlier.some((work) => work.endsReading);
+  const leavesMark = change !== undefined;
   const isDue = leavesMark || mark?.isObsolete === false;
 
   // Access changes after the other steps, so their restarts come too early.
@@ -54,7 +54,6 @@ export const openWatches: Phase = async (survey, context, earlier) => {
     const canRestart = canChangeAll(clusterState) && !obstacleTo(watched, clusterState, survey, context);
     if (canRestart) summary.push(`restart the members with open watches, to end them: ${joinAnd(watched)}`);
   } else if (mayRestart && leavesMark) {
-    const change = enablesAuth ? "enabling authentication" : "taking access away";
     notes.push(`after ${change}, restart members with open watches, if any`);
   }
 
@@ -74,7 +73,7 @@ function restartedBy({ steps }: MembersSurvey, { cluster }: ChangeContext): stri
 /** Whether a member may still have a watch from before the change that has left `mark`. */
 function isSuspect(name: string, mark: WatchMark, planned: Planned, state: RunState): boolean {
   if (mark.isObsolete) return false;
-  if (state.hasSwitchedAuth === true || state.hasEndedReading === true) return true;
+  if (state.hasEndedReading === true) return true;
   if (mark.revision === planned.mark?.revision) return planned.watched.includes(name);
   // Without a quorum, the plan could not read the mark, but no access could change either.
   return !planned.started.includes(name);

@@ -1,5 +1,4 @@
 /** What the phases in `../sequence.ts` get, and what they return. */
-import type { ClientsState } from "../../access/clients";
 import type { ClientProblem } from "../../access/compare-clients";
 import type { Backup, BackupKind } from "../../backups/backup";
 import type { ClusterState } from "../../changes/cluster-state";
@@ -11,6 +10,7 @@ import type { ClusterOutputs } from "../../cluster/outputs";
 import type { DefinitionOptions } from "../../project/definition-file";
 import type { Io } from "../../project/io";
 import type { Deployment, Preparation, Survey, SurveyRequest, Work } from "../../targets/target";
+import type { AccessPlan, AccessRequest } from "../../users/access";
 import type { OnChange } from "../track-changes";
 
 /**
@@ -32,10 +32,8 @@ export interface PhaseWork extends Work<RunState> {
    * @default - true if it lists changes in `summary` or `resources`, unless the cluster is local
    */
   readonly needsConsent?: boolean;
-  /** Whether the plan says that authentication is enabled. @default false */
-  readonly enablesAuth?: boolean;
-  /** Whether the plan takes read access from a client. @default false */
-  readonly endsReading?: boolean;
+  /** The planned change after which open watches must end. @default - there is none */
+  readonly endsWatchesAfter?: AccessPlan["endsWatchesAfter"];
   /** The problems of clients that only the user can repair. @default - none */
   readonly clientProblems?: readonly ClientProblem[];
 }
@@ -62,8 +60,8 @@ export interface ChangeOptions
   readonly allowDowntime: boolean;
   /** Whether members may be restarted to end open watches. @default false */
   readonly endsWatches?: boolean;
-  /** Whether the command applies `clients`. @default false */
-  readonly appliesClients?: boolean;
+  /** Whether the command applies `clients` and `auth` to an existing cluster. @default false */
+  readonly appliesAccess?: boolean;
 }
 
 /** Mutable state that the phases of one `up` or `roll` share while they run. */
@@ -76,9 +74,7 @@ export interface RunState {
   clusterState: ClusterState;
   /** Set if the pre-upgrade backup was postponed until the cluster has a quorum again. */
   isBackupDue?: true;
-  /** Whether this run has turned authentication on or off. */
-  hasSwitchedAuth?: boolean;
-  /** Whether this run has taken read access from a client. */
+  /** Whether this run has taken read access from a client, or enabled authentication. */
   hasEndedReading?: boolean;
   readonly outcome: Outcome;
 }
@@ -95,12 +91,14 @@ export interface Outcome {
   hasChangedMembers?: boolean | undefined;
   /** Size of the largest etcd database, so that timeouts can grow with it. Unset if the command changed no member. */
   databaseBytes?: number | undefined;
-  /** Set if `auth` could not be applied yet, because the members had no quorum, were not reachable, or still boot. */
-  pendingAuth?: { readonly isNew: boolean } | undefined;
-  /** Whether the command applies `clients`, so that its check fails for a difference. */
-  appliesClients?: boolean | undefined;
-  /** @internal The users as the plan has read them, which saves the check a second reading. */
-  knownUsers?: ClientsState | undefined;
-  /** The problems of clients that only the user can repair. */
-  clientProblems?: readonly ClientProblem[] | undefined;
+  /** @internal Set if the command applies `clients` and `auth`, so that its check fails for a difference. */
+  access?: AccessOutcome | undefined;
+}
+
+/** @internal */
+interface AccessOutcome {
+  /** What the command has found about the clients, which saves the check a second reading. */
+  readonly clients?: AccessPlan["clients"];
+  /** Set if nothing is applied yet, because the members had no quorum, were not reachable, or still boot. */
+  readonly pending?: AccessRequest;
 }

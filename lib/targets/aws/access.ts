@@ -95,7 +95,7 @@ export class AwsAccess {
     return (await Promise.all(served)).flat();
   }
 
-  /** Whether a member says that authentication is on, and has the users that `clients` declares. */
+  /** Whether a member has the users that `clients` declares, and authentication if `auth` wants it. */
   async confirmsAccess(cluster: Cluster): Promise<boolean> {
     if (!this.hasResponded) return false;
 
@@ -103,7 +103,8 @@ export class AwsAccess {
     const endpoints = this.outputs.members.map(({ endpoint }) => endpoint);
     const confirm = async (client: ClusterClient): Promise<boolean> => {
       const { member, value: isEnabled } = await client.hedged(isAuthEnabled, { signal });
-      return isEnabled && !(await compareForDeploy(member, cluster)).differs;
+      if (cluster.auth === true && !isEnabled) return false;
+      return !(await compareForDeploy(member, cluster)).differs;
     };
     const answer = await ClusterClient.with(
       { endpoints, tls, connectTo, callTimeoutMs: defaultCallTimeoutMs },

@@ -28,7 +28,7 @@ import {
 import { BucketClient, type BucketAddress } from "./backups/bucket-client";
 import { BucketStore } from "./backups/bucket-store";
 import { AwsRestoreMachines } from "./backups/restore-machines";
-import { planOwnChanges } from "./own-changes";
+import { planOwnChanges, taintCheck } from "./own-changes";
 import { plannedMembers } from "./planned-members";
 import { initStack, stateOf } from "./run-terraform";
 import type { AwsSession } from "./session";
@@ -129,6 +129,10 @@ export class AwsDeployment implements Deployment {
     const { settings, release } = this.cluster.etcd;
     const timeoutMs = timeLimitMs(options, effectiveSettings(settings, release).quotaBackendBytes ?? 0);
     return new AwsRestoreMachines(outputs, { timeoutMs, checkLock, recreateLost, findLeader }, this.io);
+  }
+
+  async markClientsDue(): Promise<void> {
+    if (this.cluster.postDeployCheck) await taintCheck(await initStack(this.cluster, this.session));
   }
 
   async teardown({ deleteData, deleteBackups }: TeardownRequest): Promise<Teardown> {

@@ -11,6 +11,8 @@ interface WholePlan {
   readonly json: PlanJson;
   /** The options with which it was created. */
   readonly args: readonly string[];
+  /** Whether the command may apply an edit of `clients` that the check has not seen. @default false */
+  readonly isCheckDue?: boolean;
 }
 
 /** Whether a resource is the check at the end of a deploy, for any cluster in the stack. */
@@ -28,10 +30,11 @@ const isIn = (blocks: readonly string[], address: string): boolean =>
  * @throws {UsageError} if other changes do not belong to the cluster
  */
 export async function planOwnChanges(
-  { terraform, ownResources }: Stack,
-  { plan, json, args }: WholePlan,
+  stack: Stack,
+  { plan, json, args, isCheckDue = false }: WholePlan,
   onLine: (line: string) => void,
 ): Promise<Plan> {
+  const { terraform, ownResources } = stack;
   if (ownResources === undefined) return plan;
 
   const configuration = terraform.configuration();
@@ -47,9 +50,20 @@ export async function planOwnChanges(
   if (waiting.length === 0) return plan;
 
   onLine(`left for the next \`npx cdktf deploy\`: ${joinAnd(waiting)}`);
+  // This comes before the plan, which a later change of the state would make stale.
+  if (isCheckDue) await taintCheck(stack);
   // Terraform has no option that excludes resources.
   terraform.limitPlansTo(configuration.addresses.filter((address) => !omitted.includes(address)));
   return terraform.plan(args);
+}
+
+/**
+ * Makes the next deploy run the cluster's check. Its state has the `clients` of the last apply, so after an edit that
+ * was applied without Terraform, the plan that undoes this edit would otherwise be empty.
+ */
+export async function taintCheck({ terraform, ownResources }: Stack): Promise<void> {
+  const check = (ownResources ?? terraform.configuration().addresses).find(isCheck);
+  if (check !== undefined) await terraform.taint(check);
 }
 
 /** Returns the checks of all clusters in the stack, and what depends on them. */

@@ -1,7 +1,6 @@
 /** What Terraform's plan and the members say about a cluster, in the stack of `cluster.yaml` or in the user's own. */
 import { describeStep } from "../../changes/compare";
-import { memberUsers } from "../../changes/member-users";
-import type { AwsCluster } from "../../cluster/cluster";
+import { managesAccess, type AwsCluster } from "../../cluster/cluster";
 import type { ClusterOutputs } from "../../cluster/outputs";
 import { pkiLayout } from "../../cluster/pki-layout";
 import { ExternalError, UsageError } from "../../common/errors";
@@ -12,6 +11,7 @@ import { outputsFrom } from "../../project/outputs-file";
 import { AUTH_PENDING_VARIABLE } from "../../terraform/deploy-variables";
 import type { Outputs } from "../../terraform/state";
 import type { Plan } from "../../terraform/terraform";
+import { memberUsers } from "../../users/administrators";
 import { NO_WORK, type Survey, type SurveyRequest } from "../target";
 import { AwsAccess } from "./access";
 import { accessAdvice, ALLOW_REMOVALS, checkFeasible, prepareChange, type ChangeKind } from "./change";
@@ -64,9 +64,8 @@ export async function surveyStack(
   );
   refuseOutdatedFolder(cluster, served);
 
-  if (cluster.auth === true && !(await access.confirmsAccess(cluster))) {
-    terraform.setVariable(AUTH_PENDING_VARIABLE, cluster.name);
-  }
+  const isAccessPending = managesAccess(cluster) && !(await access.confirmsAccess(cluster));
+  if (isAccessPending) terraform.setVariable(AUTH_PENDING_VARIABLE, cluster.name);
   const args = [...planOptions, ALLOW_REMOVALS];
   const full = await terraform.plan(args);
   const json = await terraform.planJson();
@@ -78,12 +77,13 @@ export async function surveyStack(
   const requested = selectMembers(output, restart);
 
   const kind = kindOf(command, access, planned);
+  const whole = { plan: full, json, args, isCheckDue: isAccessPending && !dryRun };
   // A removal applies only its own part of the plan.
-  const plan = kind === "removal" ? full : await planOwnChanges(stack, { plan: full, json, args }, io.onLine);
+  const plan = kind === "removal" ? full : await planOwnChanges(stack, whole, io.onLine);
   const machines = new AwsMachines(planned, { ...options, terraform, access, checkLock, requested }, io);
   const change = { kind, terraform, plan, planned, machines, access, onLine: io.onLine };
 
-  const users = memberUsers(deployed, deployed.tls, planned.wanted);
+  const users = memberUsers(cluster, planned.wanted);
   const survey: Omit<Survey, "scope" | "machines"> = {
     clusterState: kind === "deploy" ? machines.assume() : await machines.observe(),
     leaving: access.isReachable ? planned.leaving.map(({ name }) => name) : [],

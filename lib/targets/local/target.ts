@@ -127,12 +127,12 @@ export class LocalTarget implements DeploymentTarget {
 
       return await machines.etcd.withClient(votersOf(state.listed), async (client) => {
         const { member, value: isEnabled } = await client.hedged(isAuthEnabled);
-        if (!isEnabled) return { hasWork: hasSteps || cluster.auth === true };
+        if (!isEnabled && cluster.auth === true) return { hasWork: true };
 
         const { differs, changes } = await compareForDeploy(member, cluster);
         const mark = await settle(readWatchMark(member));
         return {
-          hasWork: hasSteps || differs || (mark.ok && mark.value !== undefined),
+          hasWork: hasSteps || differs || (mark.ok && mark.value?.isObsolete === false),
           changes,
         };
       });

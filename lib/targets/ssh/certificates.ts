@@ -2,12 +2,13 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { failureTolerance } from "../../cluster/cluster";
+import { failureTolerance, tlsFilesOf } from "../../cluster/cluster";
 import { MACHINE_TLS_FOLDER, MEMBER_CERTIFICATES, pkiLayout } from "../../cluster/pki-layout";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError, type Diagnostic } from "../../common/errors";
 import { joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
+import { MAX_INPUT_BYTES } from "../../common/read-input";
 import { UPDATE_PKI } from "../../pki/advice";
 import { PLANES } from "../../pki/plan";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
@@ -83,6 +84,18 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
         : { member: host.machine.name, purpose, certificate, hasOtherCa, trusts };
     });
   });
+}
+
+/** Returns the contents of the user's own `tls.peer.caFile` on each machine that can be reached. */
+export function readPeerCas({ cluster: { tls }, wanted }: Fleet): Promise<Buffer[]> {
+  if (tls === undefined) return Promise.resolve([]);
+
+  const read = async (host: Host): Promise<Buffer> => {
+    const { caFile } = tlsFilesOf(tls.peer, host.machine.name);
+    const { ca = "" } = await host.run([["report_ca", "ca", caFile, MAX_INPUT_BYTES]]);
+    return Buffer.from(ca, "base64");
+  };
+  return Promise.all(wanted.filter(({ failure }) => failure === undefined).map(read));
 }
 
 export type Pair = ReturnType<typeof changedPairs>[number];

@@ -26,7 +26,7 @@ import {
 } from "../target";
 import { describeRepairs } from "./access";
 import { SshBackupStore } from "./backups";
-import { checkPki, memberCertificates } from "./certificates";
+import { checkPki, readPeerCas, memberCertificates } from "./certificates";
 import type { Fleet } from "./fleet";
 import type { Host } from "./host";
 import { SshMachines } from "./machines";
@@ -80,6 +80,8 @@ export class SshDeployment implements Deployment {
   private get withForcingLine(): Host[] {
     return this.fleet.own.filter((host) => this.fleet.installedOn(host).forcing.isInEnvFile);
   }
+
+  readonly readPeerCas = (): Promise<Buffer[]> => readPeerCas(this.fleet);
 
   backups({ leavesReserve = false } = {}): SshBackupStore {
     return new SshBackupStore(this.fleet, { ...this.options, leavesReserve }, this.io);

@@ -9,7 +9,7 @@ import {
   type Machines,
   type StartOptions,
 } from "../../changes/machines";
-import { memberUsers, type MemberUsers } from "../../changes/member-users";
+import type { MemberUsers } from "../../changes/member-users";
 import { askMembers } from "../../changes/membership";
 import { allDone, findLeader, stopLeaderLast } from "../../changes/stop-all";
 import { WAIT_LONGER } from "../../changes/time-limit";
@@ -24,6 +24,7 @@ import { joinAnd } from "../../common/messages";
 import { pause } from "../../common/poll";
 import type { Progress } from "../../common/print";
 import { keepsTrust, checkOperatorKey, operatorTls } from "../../project/trust";
+import { formerMemberUsers, memberUsers } from "../../users/administrators";
 import type { OpenOptions } from "../target";
 import { changedPairs, installPairs, warnAboutKeys, type Pair } from "./certificates";
 import { isDirectlyReachable } from "./connection";
@@ -93,13 +94,14 @@ export class SshMachines implements Machines {
 
   /**
    * The etcd user names with which members log in to take backups: `wanted` for the members in the definition, and
-   * `former` for removed members. Undefined unless the certificates come from `pki/`.
+   * `former` for removed members. Undefined if commands do not manage them.
    */
   get users(): MemberUsers | undefined {
     const { cluster, previousNames } = this.fleet;
-    const wanted = memberUsers(cluster, cluster.tls?.operator, cluster.members);
+    const wanted = memberUsers(cluster);
     // The users of removed members must be deleted, because their certificates are still valid.
-    return wanted && { wanted, former: previousNames.filter((name) => !wanted.includes(name)) };
+    const previous = previousNames.map((name) => ({ name }));
+    return wanted && { wanted, former: formerMemberUsers(cluster, previous) };
   }
 
   async observe(): Promise<ClusterState> {

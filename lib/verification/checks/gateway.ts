@@ -6,6 +6,7 @@ import {
   failed,
   notApplicable,
   passed,
+  permanentFailure,
   skipIfFull,
   unfinished,
   warned,
@@ -53,7 +54,7 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
   const turnOff = turnOffGatewayRemedy(expectation);
   // The gateway connects to etcd with the server certificate, unless `--client-cert-file` (since 3.5) is set.
   if (version.startsWith("3.4.")) return warned(`with etcd 3.4, ${RISK}`, turnOff);
-  if (expectation?.hasManagedPki === false) return warned(`with your own certificates, ${RISK}`, turnOff);
+  if (expectation?.hasManagedPki === false) return withOwnCertificates(expectation);
   const client = { ...tls, ...expectation?.gatewayClient?.() };
   if (commonNameOf(client) !== undefined) {
     return unfinished("requires a client certificate without a common name", `${turnOff} ${OR_SKIP}`);
@@ -66,4 +67,13 @@ async function checkGateway(context: CheckContext, member: CheckedMember, versio
     return { ...passed("rejects requests without a password"), kind: "gateway-rejects-anonymous" };
   }
   return failed(RISK, expectation?.hasManagedPki === true ? `Run ${quotedCommand("up")}.` : turnOff);
+}
+
+/** Returns the finding for a gateway that has no certificate of its own. `auth: true` turns it off. */
+function withOwnCertificates(expectation: NonNullable<CheckContext["expectation"]>): Finding {
+  const reason = `with your own certificates, ${RISK}`;
+  if (expectation.auth !== true) return warned(reason, turnOffGatewayRemedy(expectation));
+
+  const remedy = `To turn the gateway off, run ${quotedCommand("roll")}.`;
+  return expectation.isRollPending === true ? warned(reason, remedy) : permanentFailure(reason, remedy);
 }

@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import type { MemberClient } from "../../../lib/client";
 import { defineCluster } from "../../../lib/cluster/define";
 import type { Clients } from "../../../lib/cluster/definition-clients";
-import { applyClients, reviewChanges, type Review } from "../../../lib/users/clients";
+import { applyAccess } from "../../../lib/users/access";
 import type { AccessLab, HandChange, UserState } from "./access-lab";
 import { allowedBy, markOf, NAMES, REQUESTS, type Edit, type Round } from "./sequences";
 
@@ -105,21 +105,21 @@ export class History {
         this.trace.push(`  ${line}`);
         this.covered.add(/^client \S+ (\S+)/.exec(line)?.[1] ?? "other");
       },
-      ask: () => Promise.resolve(void (hasAsked = true)),
+      ask: async () => {
+        expect(await this.lab.revisions(), "revisions before the question").toEqual(revisions);
+        hasAsked = true;
+      },
     };
 
     const { client } = this.lab;
     const member = client.all[0]!;
     const call = member.call.bind(member);
     const revisions = await this.lab.revisions();
-    const review: Review = async (plan) => {
-      expect(await this.lab.revisions(), "revisions before the question").toEqual(revisions);
-      await reviewChanges(cluster, io)(plan);
-      await this.observe(member, killAfter, onChange);
-    };
+    await this.observe(member, killAfter, onChange);
 
     try {
-      expect(await applyClients(client, cluster, { isNew: false, review }, io), "problems").toEqual([]);
+      const { clients } = await applyAccess(client, cluster, { occasion: "change", isNew: false }, io);
+      expect(clients?.problems, "problems").toEqual([]);
       return { isKilled: false, hasAsked };
     } catch (error) {
       if (!(error instanceof Killed)) throw error;

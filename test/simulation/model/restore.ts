@@ -236,6 +236,7 @@ export function runRestore(restores: Restores, run: Run, request: ModelRequest):
     },
     timeoutMs: TIMEOUT_MS,
     confirm: () => run.read("ask", () => advance(restores.download === "too old" ? SLOW_ANSWER_MS : 0)),
+    administrators: { names: ["root", "operator"], operator: "operator" },
     operator: () => ({ name: "operator", hasPassword: false, grantRoot: () => [] }),
     withClient: (use) => use(undefined as never, undefined as never),
   });

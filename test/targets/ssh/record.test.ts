@@ -72,6 +72,7 @@ describe("record", () => {
       usersIn: `before-restore_${BACKUP}`,
       replacesUsers: false,
       keepsAuth: true,
+      enablesAuth: true,
     };
     expect(record(5, [1], { restore }).restore).toMatchObject(restore);
   });
