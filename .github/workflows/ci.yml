@@ -25,9 +25,9 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    # CI takes under 30 minutes. The rest is for an empty cache, and for the second run of a failed file.
+    # CI takes about 40 minutes. The rest is for an empty cache, and for the second run of a failed file.
     # A part of the drills takes one to three hours.
-    timeout-minutes: ${{ inputs.drills && 300 || 60 }}
+    timeout-minutes: ${{ inputs.drills && 300 || 90 }}
     container:
       # The tests build their machines from the Debian mirror in apt's sources, which Ubuntu does not have.
       image: node:24-bookworm
