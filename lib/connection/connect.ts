@@ -32,8 +32,6 @@ export interface ConnectionOptions extends EndpointOptions {
   readonly callTimeout?: string | undefined;
   /** Why a check connects. @default - the user has asked for it */
   readonly occasion?: Occasion | undefined;
-  /** Whether the command that the check ends applies `clients` and `auth`. @default false */
-  readonly appliesAccess?: boolean | undefined;
   /** @internal The users as that command has read them. @default - the check reads them */
   readonly knownUsers?: ClientsState | undefined;
 }

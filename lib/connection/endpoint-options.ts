@@ -11,6 +11,8 @@ export interface EndpointOptions extends DeployedOptions, ClientCertificateOptio
   readonly via?: string | undefined;
   /** The etcd user, as `name` or `name:password`. */
   readonly user?: string | undefined;
+  /** Whether the command that a check ends applies `clients` and `auth`. @default false */
+  readonly appliesAccess?: boolean | undefined;
 }
 
 export interface ResolvedEndpoints {

@@ -74,7 +74,7 @@ function withPlannedClients(cluster: Cluster, file: string): Cluster {
 
   const planned = process.env[CLIENTS_VARIABLE];
   if (planned === undefined) return { ...cluster, clients: undefined };
-  if (cluster.auth === false || cluster.tls === undefined) {
+  if (cluster.auth === false || cluster.tls === undefined || cluster.isAccessUnset === true) {
     throw new UsageError(`cannot apply the clients: ${file} has changed since the plan`, {
       remedy: "deploy again",
     });

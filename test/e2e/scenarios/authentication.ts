@@ -235,9 +235,10 @@ export const AUTHENTICATION: readonly Scenario[] = [
       // Only downloads of at least 1 MB are announced.
       await bed.shell("for key in a b; do head -c 750000 /dev/zero | base64 | etcdctl put /large/$key; done");
       await bed.addUser("shop", { read: ["/shop/"] });
-      await bed.edit({ auth: true });
+      // The setting restarts the members between the plan and the change of the users.
+      await bed.edit({ auth: true, settings: { snapshotCount: 5000 } });
       // Where the target asks, `during` holds the command at its question.
-      const roll = ["roll", "--all", ...(TRAITS[bed.driver.target].asks ? [] : ["--yes"])];
+      const roll = ["roll", ...(TRAITS[bed.driver.target].asks ? [] : ["--yes"])];
       const output = await bed.during(roll, () => bed.etcdctl("user add intruder:secret"));
       expect(output).toMatch(
         /have the permissions below[^]*intruder +none[^]*set the password of intruder[^]*enabled authentication/,

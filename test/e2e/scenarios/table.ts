@@ -7,6 +7,7 @@ import { TRAITS } from "../../../lib/cluster/traits";
 import type { Member } from "../../support/drivers/driver";
 import { newestRelease } from "../../support/etcd";
 import type { Testbed } from "../../support/testbed";
+import { ACCESS } from "./access";
 import { AUTHENTICATION } from "./authentication";
 import { CLIENT_LOGINS } from "./client-logins";
 import { CLIENTS } from "./clients";
@@ -360,6 +361,7 @@ export const TOPICS = {
   "restore-prefix": PREFIX_RESTORES,
   repairs: REPAIRS,
   authentication: AUTHENTICATION,
+  access: ACCESS,
   watches: WATCHES,
   clients: CLIENTS,
   "client-logins": CLIENT_LOGINS,

@@ -1,0 +1,3 @@
+import { testTopic } from "./topic";
+
+testTopic("access");
