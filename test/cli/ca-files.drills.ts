@@ -41,7 +41,7 @@ test.each(["own", "managed"])(
     if (kind === "own") {
       const ca = await TestAuthority.create(join(project.folder, "tls"));
       const files = { caFile: ca.caFile, ...(await ca.issue("own")) };
-      await project.define({ members: 1, tls: { client: files, peer: files, operator: files } });
+      await project.define({ members: 1, auth: false, tls: { client: files, peer: files, operator: files } });
       caFile = ca.caFile;
     }
     await project.succeeds("up");

@@ -16,7 +16,11 @@ test.each([
   const ca = await TestAuthority.create(join(project.folder, "tls"));
   const good = { caFile: ca.caFile, ...(await ca.issue("good")) };
   const bad = { ...good, [key]: join(project.folder, file) };
-  await project.define({ members: 1, tls: { client: good, peer: good, operator: good, [plane]: bad } });
+  await project.define({
+    members: 1,
+    auth: false,
+    tls: { client: good, peer: good, operator: good, [plane]: bad },
+  });
   const { code, stderr } = await project.run(["up"]);
   expect(stderr).toMatch(message);
   expect(code).toBe(EXIT.external);
@@ -28,7 +32,7 @@ test("roll: refuses an appended CA that etcd would ignore, until the printed com
   const old = await TestAuthority.create(join(project.folder, "old"));
   const next = await TestAuthority.create(join(project.folder, "next"));
   const files = { caFile: old.caFile, ...(await old.issue("old")) };
-  await project.define({ members: 1, tls: { client: files, peer: files, operator: files } });
+  await project.define({ members: 1, auth: false, tls: { client: files, peer: files, operator: files } });
   await project.succeeds("up");
 
   appendFileSync(old.caFile, `\n\ufeff${readFileSync(next.caFile, "utf8")}`);

@@ -256,7 +256,11 @@ test("maintain: skips the renewal of your own certificates, and fails if they ar
     files("client-ca", "members/etcd-0/server"),
     files("peer-ca", "members/etcd-0/peer"),
   ];
-  await own.define({ members: 1, tls: { client, peer, operator: files("client-ca", "clients/operator") } });
+  await own.define({
+    members: 1,
+    auth: true,
+    tls: { client, peer, operator: files("client-ca", "clients/operator") },
+  });
   expect(await run("up")).toContain("is healthy");
   expect(await run("maintain")).toMatch(
     /^certificates +skipped[^]*verification +failed.*\n {2}the server certificate of etcd-0 is valid only until/,

@@ -1,5 +1,6 @@
 import { forbidsGateway } from "../../cluster/access";
 import { hasOwnCertificates } from "../../cluster/cluster";
+import { GATEWAY_CERTIFICATE } from "../../cluster/settings/named";
 import { quotedCommand } from "../../common/advice";
 import { ExternalError, UsageError } from "../../common/errors";
 import { NO_WORK } from "../../targets/target";
@@ -21,11 +22,12 @@ export const gateway: Phase = ({ scope, clusterState }, { cluster }) => {
   );
   const withoutGateway = known.filter(({ settings }) => settings[SETTING] === "false");
 
-  // Removing `clients`, or setting `auth: keep`, leaves authentication on.
+  // Authentication stays on if the user removes `clients`, sets `auth: keep`, or replaces the certificates of `pki/`.
+  const wasSafe = withoutGateway.length > 0 || known.some(({ settings }) => GATEWAY_CERTIFICATE in settings);
   const isUndecided = cluster.auth === undefined && cluster.etcd.settings.enableGrpcGateway === undefined;
-  if (isUndecided && withoutGateway.length > 0) {
+  if (isUndecided && wasSafe) {
     throw new UsageError(
-      "this would turn on the HTTP gateway, which runs requests without a password as the member's user",
+      "with this edit, the HTTP gateway would run requests without a password as the member's user",
       { remedy: `set ${SETTING}: false; for Patroni, see docs/patroni.md#your-own-certificates` },
     );
   }

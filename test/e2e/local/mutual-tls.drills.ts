@@ -36,7 +36,7 @@ describe("a local cluster with the user's own certificates", () => {
     };
     await project.write(
       "cluster.yaml",
-      stringify({ name: project.name, target: "local", tls, local: ports }),
+      stringify({ name: project.name, target: "local", auth: true, tls, local: ports }),
     );
     up = await project.run(["up"]);
   }, SLOW_MS);
@@ -82,7 +82,7 @@ test(
     const operator = { caFile: shared.caFile, ...(await shared.issue("root", { usages: ["clientAuth"] })) };
     const upWith = async (peer: typeof member): Promise<CliResult> => {
       const etcd = { settings: { enableGrpcGateway: false } };
-      await project.define({ etcd, tls: { client: member, peer, operator } });
+      await project.define({ etcd, auth: "keep", tls: { client: member, peer, operator } });
       return project.run(["up"]);
     };
     const expectOpenPeerPort = ({ code, output }: CliResult): void => {

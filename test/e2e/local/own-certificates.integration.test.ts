@@ -1,5 +1,5 @@
 /** `clients` and `auth` in a local cluster whose certificates are from a company's CA, with an intermediate. */
-import { appendFileSync, copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { parse, stringify } from "yaml";
@@ -124,7 +124,9 @@ test("own certificates: a new cluster ends closed, and entries are added, narrow
 
   // Without the key, authentication stays on, so the gateway must stay off.
   await bed.edit({ clients: undefined });
-  expect(await bed.refuses(bed.up)).toMatch(/would turn on the HTTP gateway[^]*enableGrpcGateway: false/);
+  expect(await bed.refuses(bed.up)).toMatch(
+    /the HTTP gateway would run requests[^]*enableGrpcGateway: false/,
+  );
   await bed.edit({ settings: { enableGrpcGateway: false } });
   await bed.changesNothing(() => bed.succeeds(bed.up));
 });
@@ -240,4 +242,30 @@ test("own certificates: a restore creates a closed cluster from a snapshot witho
   expect(await write(bed, "stranger")).toContain(DENIED);
   await expect(readAnonymously(bed)).rejects.toThrow("404");
   await bed.expectAsDefined();
+});
+
+test("own certificates: replacing those of pki/ does not open the gateway", async () => {
+  const bed = new Testbed(await localDriver());
+  await bed.edit({ members: ONE });
+  await bed.succeeds(bed.up);
+
+  const own = join(bed.driver.folder, "own");
+  cpSync(fileOf(bed, ".."), own, { recursive: true });
+  const files = (ca: string, leaf: string) => ({
+    caFile: join(own, `${ca}-ca.crt`),
+    certFile: join(own, `${leaf}.crt`),
+    keyFile: join(own, `${leaf}.key`),
+  });
+  const tls = {
+    client: files("client", "members/{member}/server"),
+    peer: files("peer", "members/{member}/peer"),
+    operator: files("client", "clients/operator"),
+  };
+  const definition = join(bed.driver.folder, "cluster.yaml");
+  appendFileSync(definition, stringify({ tls }));
+  expect(await bed.refuses(bed.up)).toContain("the HTTP gateway would run requests");
+
+  appendFileSync(definition, "auth: true\n");
+  await bed.succeeds(bed.up);
+  await run(bed, "verify --checks gateway-access --strict");
 });

@@ -286,6 +286,7 @@ describe("owners and modes", OPTIONS, () => {
       keyFile: `/etc/etcd/own/${name}.key`,
     });
     await lab.define({
+      auth: true,
       tls: { client: files("server", "client"), peer: files("peer", "peer"), operator: lab.tls },
     });
     await up(lab);

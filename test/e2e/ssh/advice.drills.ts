@@ -203,6 +203,7 @@ describe.skipIf(labProblem() !== undefined)("advice over SSH", { timeout: STEP_M
     });
 
     await lab.define({
+      auth: true,
       tls: { client: files("client", "server"), peer: files("peer", "peer"), operator: lab.tls },
     });
     await trust("old");
