@@ -15,6 +15,7 @@ import { durationMs, oneOf } from "../../project/options";
 import { repeated, type CliCommand } from "../common-options";
 import { EXIT, type ExitCode } from "../exit-codes";
 import {
+  LOGIN_ADVICE,
   logRegistration,
   logWithdrawal,
   renderInstances,
@@ -187,13 +188,14 @@ async function declarationAdvice(options: ConnectionOptions) {
 
   const { wantedClients } = await import("../../users/wanted-clients.js");
   const name = options.user?.split(":")[0] ?? options.client;
+  const login = name === undefined ? `; ${LOGIN_ADVICE}` : "";
   return (prefix: string): string =>
     entryAdvice(cluster.clients && wantedClients(cluster), {
       name: name ?? "NAME",
       access: readWrite(prefix),
       needsPassword,
       hasKey: name !== undefined,
-    });
+    }) + login;
 }
 
 /**
