@@ -34,7 +34,3 @@ export const UNSET_ACCESS = {
  */
 export const forbidsGateway = (cluster: Pick<Cluster, "auth" | "tls">): boolean =>
   cluster.auth === true && hasOwnCertificates(cluster);
-
-/** Returns the edit with which commands leave authentication, and the HTTP gateway, as they are. */
-export const keepAuthEdit = (cluster: Pick<Cluster, "tls">): string =>
-  hasOwnCertificates(cluster) ? "auth: keep and etcd.settings.enableGrpcGateway: false" : "auth: keep";

@@ -95,6 +95,10 @@ export function examine(
   if (!success) return { cluster: undefined, issues: schemaIssues(definitionSchema, input) };
   // Rules that involve several values are checked only once each value is valid by itself.
   const issues = RULES.flatMap((rule) => [...rule(data, definedIn)]);
+  // zod drops this key without an error.
+  if (Object.hasOwn(valueAt(input, ["clients"]) ?? {}, "__proto__")) {
+    issues.push(issueAt("clients.__proto__", "is not a valid name", "use a different name"));
+  }
   return { cluster: issues.length === 0 ? resolve(data, localMembers) : undefined, issues };
 }
 

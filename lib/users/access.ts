@@ -5,7 +5,6 @@ import { endsReading, needsConsent, type ClientChange } from "../access/compare-
 import { isAuthEnabled } from "../access/users";
 import { untilAccepted } from "../changes/membership";
 import type { ClusterClient, MemberClient } from "../client";
-import { keepAuthEdit } from "../cluster/access";
 import { hasOwnCertificates, type Cluster } from "../cluster/cluster";
 import { labelOf, TRAITS } from "../cluster/traits";
 import { quotedCommand } from "../common/advice";
@@ -172,6 +171,6 @@ const consentError = (cluster: Cluster): ExternalError =>
   new ExternalError(
     `authentication is still off in ${labelOf(cluster)}: enabling it needs your confirmation`,
     {
-      remedy: `to review and enable it, run ${quotedCommand("roll")}\nto leave the cluster open, set ${cluster.clients ? keepAuthEdit(cluster) : "auth: false"}`,
+      remedy: `to review and enable it, run ${quotedCommand("roll")}\nto leave the cluster open, set auth: ${cluster.clients ? "keep" : "false"}`,
     },
   );

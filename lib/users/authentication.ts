@@ -8,7 +8,6 @@ import { readNames, readUsers, ROOT, type User } from "../access/users";
 import { listOf, OPEN_ACCESS_WARNING } from "../backups/authentication";
 import { compareAdministrators, type Administrator } from "../changes/member-users";
 import type { MemberClient } from "../client";
-import { keepAuthEdit } from "../cluster/access";
 import { hasManagedPki, hasOwnCertificates, type Cluster } from "../cluster/cluster";
 import { commandFor, quotedCommand } from "../common/advice";
 import { UsageError } from "../common/errors";
@@ -161,7 +160,7 @@ function conflictError(
   const risk = disable.length > 0 ? " (meanwhile, every client has full access)" : "";
   return new UsageError(`auth: true does not accept users that an application may have created: ${reasons}`, {
     remedy: [
-      `to keep these users, set ${keepAuthEdit(cluster)}; authentication then stays as it is`,
+      "to keep these users, set auth: keep; authentication then stays as it is",
       `to replace them${risk}, run:`,
       ...commands.map((words) => `  ${commandFor("etcdctl")} ${words}`),
       `  ${commandFor("up")}`,

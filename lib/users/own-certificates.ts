@@ -1,8 +1,7 @@
 /** Checks that the user's own certificates are safe to use with `auth: true`. Those of `pki/` always are. */
 import type { X509Certificate } from "node:crypto";
 import { commonNameOf, secureContextOf, type ClusterClient } from "../client";
-import { keepAuthEdit } from "../cluster/access";
-import { commonNameOfMember, tlsFilesOf, type Cluster } from "../cluster/cluster";
+import { commonNameOfMember, hasOwnCertificates, tlsFilesOf, type Cluster } from "../cluster/cluster";
 import { TRAITS } from "../cluster/traits";
 import { UsageError } from "../common/errors";
 import { joinAnd, quoteForShell } from "../common/messages";
@@ -16,6 +15,27 @@ import { administratorsOf } from "./administrators";
 
 /** Reads the contents of `tls.peer.caFile` from the members' machines. */
 export type PeerCaReader = () => Promise<readonly Buffer[]>;
+
+/** The line of a plan for what `auth: true` does to the gateway. */
+export const GATEWAY_OFF =
+  "turn off the HTTP gateway: its clients, such as Patroni and APISIX, lose their access";
+
+/** Whether the members get a gateway that acts as their user, although the definition does not ask for one. */
+export const hasDefaultGateway = (cluster: Cluster): boolean =>
+  hasOwnCertificates(cluster) &&
+  cluster.auth !== true &&
+  cluster.etcd.settings.enableGrpcGateway === undefined;
+
+/** Returns the refusal of such a gateway in a cluster that may have authentication. */
+export const openGatewayError = (): UsageError =>
+  new UsageError(
+    "with authentication, the HTTP gateway would run requests without a password as the member's user",
+    {
+      remedy:
+        "set etcd.settings.enableGrpcGateway: false\n" +
+        "if an application needs the gateway, see docs/patroni.md#your-own-certificates, and set it to true",
+    },
+  );
 
 /**
  * Checks that the operator's certificate names a user that can be an administrator.
@@ -57,7 +77,7 @@ export async function refuseSharedCa(cluster: Cluster, readPeerCas?: PeerCaReade
   throw new UsageError("tls.peer.caFile accepts the clients' CA, so a client could bypass its permissions", {
     remedy: [
       "put only a CA in that file that signs nothing but the peer certificates",
-      `if the cluster is running, set ${keepAuthEdit(cluster)}, follow docs/certificates.md#give-the-peers-their-own-ca, and undo that edit`,
+      "if the cluster is running, set auth: keep, follow docs/certificates.md#give-the-peers-their-own-ca, and undo that edit",
     ].join("\n"),
   });
 }
@@ -113,7 +133,7 @@ export async function refuseOtherNames(client: ClusterClient, cluster: Cluster):
       remedy: fits
         ? `set tls.client.commonName: ${JSON.stringify(template)}`
         : "give the members certificates whose common names differ only in the member's name, and set tls.client.commonName" +
-          `\nif that takes a deploy, set ${keepAuthEdit(cluster)} for it`,
+          "\nif that takes a deploy, set auth: keep for it",
     },
   );
 }

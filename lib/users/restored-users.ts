@@ -10,7 +10,7 @@ import type { Restore } from "../backups/backup";
 import type { RestoredUsers } from "../backups/restore-context";
 import type { BackupContext } from "../backups/take";
 import { conflictOf, updateUsers } from "../changes/member-users";
-import { forbidsGateway, keepAuthEdit } from "../cluster/access";
+import { forbidsGateway } from "../cluster/access";
 import type { Cluster } from "../cluster/cluster";
 import { pkiLayout } from "../cluster/pki-layout";
 import { quotedCommand } from "../common/advice";
@@ -21,6 +21,7 @@ import { ignoreOwnError } from "../project/definition-file";
 import { applyAccess } from "./access";
 import { administratorsOf, memberUsers } from "./administrators";
 import { lockedOut, lockoutWarning, UNKNOWN_APPLICATIONS_WARNING } from "./authentication";
+import { GATEWAY_OFF, hasDefaultGateway, openGatewayError } from "./own-certificates";
 
 /**
  * Warning that clients that log in with a password must restart after a restore. Their requests hang otherwise, because
@@ -70,8 +71,10 @@ export function restoredUsers(
         (name) => !keepsUsers && isRootIn(state, name) && !isRootIn(before, name) && !known.includes(name),
       );
       if (!isEnabled && plan.keepsAuth !== true) return;
-      if (plan.enablesAuth === true && forbidsGateway(cluster)) {
-        onLine(`${UNKNOWN_APPLICATIONS_WARNING}; the HTTP gateway will be off`);
+      if (hasDefaultGateway(cluster)) throw openGatewayError();
+      if (forbidsGateway(cluster)) {
+        onLine(`unless it is off already, ${GATEWAY_OFF}`);
+        if (before?.isEnabled !== true) onLine(UNKNOWN_APPLICATIONS_WARNING);
       }
 
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
@@ -138,7 +141,7 @@ function refuseConflicts({ users }: Authentication, cluster: Cluster): void {
     throw new UsageError(
       `auth: true does not accept users in this backup that an application may have created: ${joinAnd(conflicts)}`,
       {
-        remedy: `set ${keepAuthEdit(cluster)} for the restore; then set auth: true again, and run ${quotedCommand("up")}`,
+        remedy: `set auth: keep for the restore; then set auth: true again, and run ${quotedCommand("up")}`,
       },
     );
   }

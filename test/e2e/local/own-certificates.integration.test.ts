@@ -32,6 +32,7 @@ import { expectNoWatch } from "../scenarios/watches";
 const OPERATOR = "ops@corp.example";
 const API_SERVER = "system:apiserver";
 const SHOP_NAME = "Größe, Inc. + 100%";
+const OPEN_GATEWAY = /the HTTP gateway would run requests[^]*enableGrpcGateway: false/;
 /** The common names, by the names of their files. */
 const NAMES = { ops: OPERATOR, web: API_SERVER, shop: SHOP_NAME, stranger: "stranger", anonymous: "" };
 
@@ -117,16 +118,21 @@ test("own certificates: a new cluster ends closed, and entries are added, narrow
 
   await application.stop();
   await bed.etcdctl("del /shop/a");
-  await run(bed, "restore --with-users --yes");
+  expect(await run(bed, "restore --with-users --yes")).toContain("turn off the HTTP gateway");
   expect(await bed.etcdctl("get /shop/a --print-value-only")).toBe("1\n");
   expect(await usersOf(bed)).toEqual([SHOP_NAME, OPERATOR, "root", ""]);
   await run(bed, "verify --checks clients,full-access,gateway-access,peer-access --strict");
 
-  // Without the key, authentication stays on, so the gateway must stay off.
-  await bed.edit({ clients: undefined });
-  expect(await bed.refuses(bed.up)).toMatch(
-    /the HTTP gateway would run requests[^]*enableGrpcGateway: false/,
-  );
+  // Authentication stays on with these commands, so the gateway must stay off.
+  await bed.edit({ clients: undefined, auth: false });
+  expect(await bed.refuses("roll --all --yes".split(" "))).toMatch(OPEN_GATEWAY);
+  await bed.edit({ auth: undefined });
+  for (const args of [
+    bed.up,
+    "restore --start-over --yes --from".split(" ").concat((await bed.backups())[0]!),
+  ]) {
+    expect(await bed.refuses(args)).toMatch(OPEN_GATEWAY);
+  }
   await bed.edit({ settings: { enableGrpcGateway: false } });
   await bed.changesNothing(() => bed.succeeds(bed.up));
 });
@@ -151,6 +157,12 @@ test("own certificates: an existing cluster stays open with a warning, and is cl
   expect(await bed.refuses(withoutYes(bed))).toMatch(/will be locked out[^]*cannot ask/);
   expect(await isEnabled(bed)).toBe(false);
 
+  // While the cluster is open, the edit can be undone.
+  await bed.undo();
+  await bed.succeeds(withoutYes(bed));
+  expect(await readAnonymously(bed)).toContain("revision");
+
+  await bed.edit({ clients: { [API_SERVER]: APPLICATION } });
   await bed.converges();
   await application.next("wrote", "saw");
   expect(application.denials).toBe(0);
@@ -237,7 +249,7 @@ test("own certificates: a restore creates a closed cluster from a snapshot witho
   expect(await bed.refuses(restore.split(" "))).toMatch(/needs clients or auth[^]*add: auth: keep/);
 
   await bed.edit({ clients: { [SHOP_NAME]: SHOP } });
-  expect(await run(bed, restore)).toMatch(/will be locked out.*the HTTP gateway will be off/);
+  expect(await run(bed, restore)).toMatch(/turn off the HTTP gateway[^]*will be locked out/);
   expect(await write(bed, "shop")).toBe(OK);
   expect(await write(bed, "stranger")).toContain(DENIED);
   await expect(readAnonymously(bed)).rejects.toThrow("404");
@@ -263,7 +275,7 @@ test("own certificates: replacing those of pki/ does not open the gateway", asyn
   };
   const definition = join(bed.driver.folder, "cluster.yaml");
   appendFileSync(definition, stringify({ tls }));
-  expect(await bed.refuses(bed.up)).toContain("the HTTP gateway would run requests");
+  expect(await bed.refuses(bed.up)).toMatch(OPEN_GATEWAY);
 
   appendFileSync(definition, "auth: true\n");
   await bed.succeeds(bed.up);
