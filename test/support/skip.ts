@@ -11,3 +11,8 @@ export function skipWithout({ skip }: TestContext, program: string): void {
 
 /** Whether this is a run of the drills, which includes the slow tests that CI leaves out. */
 export const areAllRun = process.env["DRILLS"] === "all";
+
+/** Declares the slow tests of a chain whose start runs in CI. A drill imports that file, and runs all of it. */
+export function onlyInDrills(declareTests: () => void): void {
+  if (areAllRun) declareTests();
+}

@@ -1,7 +1,8 @@
 /**
  * A cluster on an emulated AWS, from the first deploy until it is destroyed, with the real cdktf, Terraform and AWS
  * provider. The tests share the cluster and run in order. test/constructs tests the synthesized stack, and
- * main-path.integration.test.ts boots the instances.
+ * main-path.integration.test.ts boots the instances. CI runs the first deploy and the refusals, and
+ * cluster.drills.ts runs all.
  */
 import { createHash } from "node:crypto";
 import { appendFile, readFile, rename, rm } from "node:fs/promises";
@@ -20,6 +21,7 @@ import {
 } from "../../support/aws/deploy-policy";
 import { ACCOUNT_ID } from "../../support/aws/emulator";
 import { lastScreen } from "../../support/aws/shared-steps";
+import { onlyInDrills } from "../../support/skip";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { Checkout } from "../../support/team-checkout";
 import { STEP_MS } from "../../support/timeouts";
@@ -147,17 +149,19 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
   describe("certificates", () => {
     const pki = (name: string): string => join(life.project.folder, "pki", name);
 
-    test("plan: has only the check that up could not run, and does not need private keys unless it uploads them", async () => {
-      await life.define({});
-      const checkout = await Checkout.first(life.project, "demo");
-      await rename(pki("demo"), pki("right"));
-      await checkout.succeeds(await documented("aws.md", /mkdir -p pki .*/));
-      await life.project.synth();
-      expect(await life.plan()).toEqual({
-        isEmpty: false,
-        actions: [expect.stringContaining("verify_endpoints")],
-        warnings: [],
-        errors: [],
+    onlyInDrills(() => {
+      test("plan: has only the check that up could not run, and does not need private keys unless it uploads them", async () => {
+        await life.define({});
+        const checkout = await Checkout.first(life.project, "demo");
+        await rename(pki("demo"), pki("right"));
+        await checkout.succeeds(await documented("aws.md", /mkdir -p pki .*/));
+        await life.project.synth();
+        expect(await life.plan()).toEqual({
+          isEmpty: false,
+          actions: [expect.stringContaining("verify_endpoints")],
+          warnings: [],
+          errors: [],
+        });
       });
     });
 
@@ -179,106 +183,110 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     expect((await life.readBack()).volumes).toEqual(state.volumes);
   });
 
-  /** Changes almost all resources. */
-  let planned: Evidence[];
+  onlyInDrills(() => {
+    /** Changes almost all resources. */
+    let planned: Evidence[];
 
-  test("deploy: changes tags, volumes, roles, certificates and CAs in place, and a data volume as documented", async () => {
-    const pki = join(life.project.folder, "pki");
-    const added = await readFile(join(pki, "demo", "client-ca.crt"));
-    await rm(join(pki, "demo"), { recursive: true });
-    await rename(join(pki, "right"), join(pki, "demo"));
-    await life.pki("renew", "--all");
-    await createBoundary(life.project.emulator);
-    const permissionsBoundary = boundaryArn();
-    const aws = {
-      tags: { team: "platform" },
-      terminationProtection: false,
-      preventDestroy: false,
-      permissionsBoundary,
-      rolePath: "/platform/",
-      dataVolume: { size: "30GiB" },
-    };
-    await life.define({ aws, settings: { heartbeatInterval: "150ms" } });
-    planned = await evidenceOfPlan(life.project.terraform, await life.project.synth(), ["-refresh=false"]);
-    expect(plannedActions(planned).filter((action) => !action.startsWith("update "))).toEqual([
-      "delete and create terraform_data.verify_endpoints",
-    ]);
+    test("deploy: changes tags, volumes, roles, certificates and CAs in place, and a data volume as documented", async () => {
+      const pki = join(life.project.folder, "pki");
+      const added = await readFile(join(pki, "demo", "client-ca.crt"));
+      await rm(join(pki, "demo"), { recursive: true });
+      await rename(join(pki, "right"), join(pki, "demo"));
+      await life.pki("renew", "--all");
+      await createBoundary(life.project.emulator);
+      const permissionsBoundary = boundaryArn();
+      const aws = {
+        tags: { team: "platform" },
+        terminationProtection: false,
+        preventDestroy: false,
+        permissionsBoundary,
+        rolePath: "/platform/",
+        dataVolume: { size: "30GiB" },
+      };
+      await life.define({ aws, settings: { heartbeatInterval: "150ms" } });
+      planned = await evidenceOfPlan(life.project.terraform, await life.project.synth(), ["-refresh=false"]);
+      expect(plannedActions(planned).filter((action) => !action.startsWith("update "))).toEqual([
+        "delete and create terraform_data.verify_endpoints",
+      ]);
 
-    // Like the first step of a rotation.
-    const cas = ["client-ca.crt", "peer-ca.crt"].map((name) => readFile(join(pki, "demo", name)));
-    await life.project.write("pki/demo/previous-cas.crt", Buffer.concat(await Promise.all(cas)));
-    await appendFile(join(pki, "demo", "client-ca.crt"), added);
-    const command = await documented("recovery.md", /^terraform .* state rm [^]*?npx cdktf deploy .*$/m);
-    const ec2 = (operation: string, parameters: Record<string, unknown>) =>
-      life.project.emulator.response("ec2", operation, parameters);
-    await ec2("modify_instance_attribute", {
-      InstanceId: instanceOf(state, "etcd-1").id,
-      DisableApiTermination: { Value: false },
+      // Like the first step of a rotation.
+      const cas = ["client-ca.crt", "peer-ca.crt"].map((name) => readFile(join(pki, "demo", name)));
+      await life.project.write("pki/demo/previous-cas.crt", Buffer.concat(await Promise.all(cas)));
+      await appendFile(join(pki, "demo", "client-ca.crt"), added);
+      const command = await documented("recovery.md", /^terraform .* state rm [^]*?npx cdktf deploy .*$/m);
+      const ec2 = (operation: string, parameters: Record<string, unknown>) =>
+        life.project.emulator.response("ec2", operation, parameters);
+      await ec2("modify_instance_attribute", {
+        InstanceId: instanceOf(state, "etcd-1").id,
+        DisableApiTermination: { Value: false },
+      });
+      await life.define({ postDeployCheck: false, auth: true });
+      const { code, output } = await life.runPrinted(command);
+      expect(code, output).toBe(0);
+      expect(lastScreen(output)).toMatch(
+        /cluster demo on AWS is not verified.*still off, enable.*`cdktf-etcd roll --cluster cluster.yaml`/,
+      );
+      // An instance with its attachment and its record are replaced. Its volume is only added, the check only destroyed.
+      expect(output).toMatch(/Resources: 4 added, \d+ changed, 4 destroyed/);
+      const before = state;
+      const [oldVolume, brokenVolume] = [dataVolume("etcd-0"), dataVolume("etcd-1")];
+      state = await life.readBack();
+      expect(state.volumes).toContainEqual({ ...brokenVolume, attachments: [] });
+      // AWS only deletes volumes that are not in use.
+      await ec2("delete_volume", { VolumeId: brokenVolume?.id });
+      state = await life.readBack();
+      expect(dataVolume("etcd-1")?.attachments).toMatchObject([
+        { instanceId: instanceOf(state, "etcd-1").id },
+      ]);
+      expect(dataVolume("etcd-0")).toMatchObject({ id: oldVolume?.id, sizeGiB: 30 });
+      const { "etcd-1": _, ...others } = instanceIds(before);
+      expect(instanceIds(state)).toMatchObject(others);
+      expect(await watchedInstances(life.project.emulator)).toEqual(expectedAlarms(instanceIds(state)));
+      for (const { tags } of [...state.instances, ...state.volumes])
+        expect(tags).toMatchObject({ team: "platform" });
+      for (const { terminationProtection } of state.instances) expect(terminationProtection).toBe(false);
+      // Another path would replace the roles of running members.
+      for (const role of state.roles) expect(role).toMatchObject({ path: "/", permissionsBoundary });
+      expect(objectHashes()).toMatchObject(await tlsFileHashes());
+      // Only the replaced instance has the new setting.
+      expect(await life.deployedSettings("etcd-1")).toMatchObject({
+        "etcd.settings.heartbeatInterval": "150ms",
+      });
+      expect(await life.deployedSettings("etcd-0")).toMatchObject({
+        "etcd.settings.heartbeatInterval": "100ms",
+      });
     });
-    await life.define({ postDeployCheck: false, auth: true });
-    const { code, output } = await life.runPrinted(command);
-    expect(code, output).toBe(0);
-    expect(lastScreen(output)).toMatch(
-      /cluster demo on AWS is not verified.*still off, enable.*`cdktf-etcd roll --cluster cluster.yaml`/,
-    );
-    // An instance with its attachment and its record are replaced. Its volume is only added, the check only destroyed.
-    expect(output).toMatch(/Resources: 4 added, \d+ changed, 4 destroyed/);
-    const before = state;
-    const [oldVolume, brokenVolume] = [dataVolume("etcd-0"), dataVolume("etcd-1")];
-    state = await life.readBack();
-    expect(state.volumes).toContainEqual({ ...brokenVolume, attachments: [] });
-    // AWS only deletes volumes that are not in use.
-    await ec2("delete_volume", { VolumeId: brokenVolume?.id });
-    state = await life.readBack();
-    expect(dataVolume("etcd-1")?.attachments).toMatchObject([{ instanceId: instanceOf(state, "etcd-1").id }]);
-    expect(dataVolume("etcd-0")).toMatchObject({ id: oldVolume?.id, sizeGiB: 30 });
-    const { "etcd-1": _, ...others } = instanceIds(before);
-    expect(instanceIds(state)).toMatchObject(others);
-    expect(await watchedInstances(life.project.emulator)).toEqual(expectedAlarms(instanceIds(state)));
-    for (const { tags } of [...state.instances, ...state.volumes])
-      expect(tags).toMatchObject({ team: "platform" });
-    for (const { terminationProtection } of state.instances) expect(terminationProtection).toBe(false);
-    // Another path would replace the roles of running members.
-    for (const role of state.roles) expect(role).toMatchObject({ path: "/", permissionsBoundary });
-    expect(objectHashes()).toMatchObject(await tlsFileHashes());
-    // Only the replaced instance has the new setting.
-    expect(await life.deployedSettings("etcd-1")).toMatchObject({
-      "etcd.settings.heartbeatInterval": "150ms",
+
+    test("up: replaces no instance if it cannot reach the members, and fails for auth even without the check", async () => {
+      const { code, output } = await life.deploy();
+      expect(code, output).toBe(4);
+      expect(output).toMatch(/auth was not applied.*\n.*`cdktf-etcd roll`/);
+      expect(output).toMatch(
+        /^etcd-0: replace its instance, CA certificates \w+ → \w+, heartbeatInterval 100ms → 150ms$/m,
+      );
+      expect(output).toContain(
+        "the steps for etcd-0 and etcd-2 remain, because the members were not reachable: run `cdktf-etcd roll",
+      );
+      expect(instanceIds(await life.readBack())).toEqual(instanceIds(state));
     });
-    expect(await life.deployedSettings("etcd-0")).toMatchObject({
-      "etcd.settings.heartbeatInterval": "100ms",
+
+    test("roll: replaces no instance if connections are refused, as by a firewall", async () => {
+      await life.project.shell("ip route add local 10.40.0.0/16 dev lo");
+      const { output } = await life.cli("roll", "--yes", "--timeout", "1s");
+      await life.project.shell("ip route del local 10.40.0.0/16 dev lo");
+      expect(output).toContain("etcd-0: not replaced, because no quorum responds");
+      // All members time out together. Without a quorum, none can be removed.
+      expect(output.match(/get-console-output/g), output).toHaveLength(3);
+      expect(output).not.toContain("member remove");
+      expect(output.match(/only if the data is damaged.*\n.*\n.*/g)).toEqual([
+        expect.stringMatching(/etcd-2 may still have data.*\n.*cdktf-etcd restore --from/),
+      ]);
+      expect(instanceIds(await life.readBack())).toEqual(instanceIds(state));
     });
-  });
 
-  test("up: replaces no instance if it cannot reach the members, and fails for auth even without the check", async () => {
-    const { code, output } = await life.deploy();
-    expect(code, output).toBe(4);
-    expect(output).toMatch(/auth was not applied.*\n.*`cdktf-etcd roll`/);
-    expect(output).toMatch(
-      /^etcd-0: replace its instance, CA certificates \w+ → \w+, heartbeatInterval 100ms → 150ms$/m,
-    );
-    expect(output).toContain(
-      "the steps for etcd-0 and etcd-2 remain, because the members were not reachable: run `cdktf-etcd roll",
-    );
-    expect(instanceIds(await life.readBack())).toEqual(instanceIds(state));
-  });
-
-  test("roll: replaces no instance if connections are refused, as by a firewall", async () => {
-    await life.project.shell("ip route add local 10.40.0.0/16 dev lo");
-    const { output } = await life.cli("roll", "--yes", "--timeout", "1s");
-    await life.project.shell("ip route del local 10.40.0.0/16 dev lo");
-    expect(output).toContain("etcd-0: not replaced, because no quorum responds");
-    // All members time out together. Without a quorum, none can be removed.
-    expect(output.match(/get-console-output/g), output).toHaveLength(3);
-    expect(output).not.toContain("member remove");
-    expect(output.match(/only if the data is damaged.*\n.*\n.*/g)).toEqual([
-      expect.stringMatching(/etcd-2 may still have data.*\n.*cdktf-etcd restore --from/),
-    ]);
-    expect(instanceIds(await life.readBack())).toEqual(instanceIds(state));
-  });
-
-  test("private keys: are not in any file, output or request", async () => {
-    expect(await findPrivateKeys(life, state, planned)).toEqual([]);
+    test("private keys: are not in any file, output or request", async () => {
+      expect(await findPrivateKeys(life, state, planned)).toEqual([]);
+    });
   });
 
   test("plan: fails if it would delete members that have lost their instances", async () => {
@@ -288,43 +296,47 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
     expect(errors.join()).toContain("A member without an instance is no longer in the definition");
   });
 
-  test("destroy: needs --delete-backups, deletes all resources, and does not need the certificates", async () => {
-    expect(Object.keys(objectHashes())).toEqual(
-      expect.arrayContaining(["status/etcd-0/joined-demo", "backups/hourly.db.gz"]),
-    );
-    await life.define({ members: 1 });
-    await rm(join(life.project.folder, "pki"), { recursive: true });
-    expect((await life.cli("down", "--yes")).output).toMatch(/would delete 1 backup[^]*backup get/);
-    const { code, output } = await life.destroy();
-    expect(code, output).toBe(0);
-    expect(life.mirror.server.requests.filter((path) => path === life.mirror.path)).toHaveLength(1);
-    expect(existingResources(await life.readBack())).toEqual({});
-    expect(await alarmsOf(life.project.emulator)).toEqual({});
-    const Filters = [{ Name: "tag:etcd-cluster", Values: ["demo"] }];
-    const { Snapshots } = await life.project.emulator.response("ec2", "describe_snapshots", { Filters });
-    expect(Snapshots).toHaveLength(MEMBERS.length);
-    expect(output).toContain("kept a snapshot of each deleted data volume");
-  });
+  onlyInDrills(() => {
+    test("destroy: needs --delete-backups, deletes all resources, and does not need the certificates", async () => {
+      expect(Object.keys(objectHashes())).toEqual(
+        expect.arrayContaining(["status/etcd-0/joined-demo", "backups/hourly.db.gz"]),
+      );
+      await life.define({ members: 1 });
+      await rm(join(life.project.folder, "pki"), { recursive: true });
+      expect((await life.cli("down", "--yes")).output).toMatch(/would delete 1 backup[^]*backup get/);
+      const { code, output } = await life.destroy();
+      expect(code, output).toBe(0);
+      expect(life.mirror.server.requests.filter((path) => path === life.mirror.path)).toHaveLength(1);
+      expect(existingResources(await life.readBack())).toEqual({});
+      expect(await alarmsOf(life.project.emulator)).toEqual({});
+      const Filters = [{ Name: "tag:etcd-cluster", Values: ["demo"] }];
+      const { Snapshots } = await life.project.emulator.response("ec2", "describe_snapshots", { Filters });
+      expect(Snapshots).toHaveLength(MEMBERS.length);
+      expect(output).toContain("kept a snapshot of each deleted data volume");
+    });
 
-  test("docs/deploy-policy.json: allows these deploys except for roles without the boundary, and no more", async () => {
-    const policy = await deployPolicy("demo");
-    const untested = policy.Statement.filter(({ Sid }) => UNTESTED_STATEMENTS.includes(Sid));
-    const expected = [...UNTESTED_ACTIONS, ...untested.flatMap(({ Action }) => Action)];
-    const { missing, unused } = await life.project.emulator.comparePolicy(policy);
-    // An administrator's first deploy had no boundary.
-    const roles = MEMBERS.map((member) => `arn:aws:iam::${ACCOUNT_ID}:role/etcd-demo-${member}-eu-central-1`);
-    expect(missing.toSorted()).toEqual(
-      ["CreateRole", "PutRolePolicy"].flatMap((action) => roles.map((role) => `iam:${action} ${role}`)),
-    );
-    expect(unused.filter((action) => !expected.includes(action))).toEqual([]);
-  });
+    test("docs/deploy-policy.json: allows these deploys except for roles without the boundary, and no more", async () => {
+      const policy = await deployPolicy("demo");
+      const untested = policy.Statement.filter(({ Sid }) => UNTESTED_STATEMENTS.includes(Sid));
+      const expected = [...UNTESTED_ACTIONS, ...untested.flatMap(({ Action }) => Action)];
+      const { missing, unused } = await life.project.emulator.comparePolicy(policy);
+      // An administrator's first deploy had no boundary.
+      const roles = MEMBERS.map(
+        (member) => `arn:aws:iam::${ACCOUNT_ID}:role/etcd-demo-${member}-eu-central-1`,
+      );
+      expect(missing.toSorted()).toEqual(
+        ["CreateRole", "PutRolePolicy"].flatMap((action) => roles.map((role) => `iam:${action} ${role}`)),
+      );
+      expect(unused.filter((action) => !expected.includes(action))).toEqual([]);
+    });
 
-  test("docs/plan-policy.json: allows all requests that read, but no change and no decryption", async () => {
-    const { emulator } = life.project;
-    const { missing: all } = await emulator.comparePolicy({ Statement: [] });
-    const { missing } = await emulator.comparePolicy(await shippedPolicy("plan"));
-    expect(missing).toContain("kms:Decrypt *");
-    expect(missing).toEqual(all.filter((request) => !/^\w+:(Describe|Get|List)/.test(request)));
+    test("docs/plan-policy.json: allows all requests that read, but no change and no decryption", async () => {
+      const { emulator } = life.project;
+      const { missing: all } = await emulator.comparePolicy({ Statement: [] });
+      const { missing } = await emulator.comparePolicy(await shippedPolicy("plan"));
+      expect(missing).toContain("kms:Decrypt *");
+      expect(missing).toEqual(all.filter((request) => !/^\w+:(Describe|Get|List)/.test(request)));
+    });
   });
 });
 

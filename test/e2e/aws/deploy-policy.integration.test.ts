@@ -1,4 +1,4 @@
-/** What the deploy policy denies, and allows apart from deploys. cluster.integration.test.ts covers those. */
+/** What the deploy policy denies, and allows apart from deploys. cluster.drills.ts covers those. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
