@@ -218,7 +218,7 @@ export const WATCHES: readonly Scenario[] = [
   },
   {
     title: "watches: a first up that is killed at random moments ends closed after its advice",
-    on: { local: "integration", ssh: ["killed first run", 1] },
+    on: { local: "drills", ssh: ["killed first run", 1] },
     from: { members: ["a", "b", "c"] },
     isNew: true,
     async run(bed) {
