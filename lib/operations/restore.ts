@@ -28,7 +28,7 @@ import type { Io } from "../project/io";
 import { targetOf } from "../targets";
 import type { Deployment } from "../targets/target";
 import { administratorsOf } from "../users/administrators";
-import { refuseOtherNames, refuseSharedCa, refuseUnfitOperator } from "../users/own-certificates";
+import { refuseOtherServedNames, refuseUnfitFiles, refuseUnfitOperator } from "../users/own-certificates";
 import { bringsUsers, restoredUsers } from "../users/restored-users";
 import {
   backupOpenOptions,
@@ -210,15 +210,15 @@ async function withRestore<T>(
 /** @throws {UsageError} if the members would start with authentication, but their certificates are not safe for it */
 async function checkOwnCertificates(
   cluster: Cluster,
-  { readPeerCas }: Deployment,
+  { readTlsFiles }: Deployment,
   { withClient }: BackupContext,
 ): Promise<void> {
   if (!hasOwnCertificates(cluster)) return;
   refuseUnfitOperator(cluster, true);
   if (cluster.auth !== true) return;
 
-  await refuseSharedCa(cluster, readPeerCas);
-  await withClient((client) => refuseOtherNames(client, cluster)).catch((error: unknown) => {
+  await refuseUnfitFiles(cluster, readTlsFiles);
+  await withClient((client) => refuseOtherServedNames(client, cluster)).catch((error: unknown) => {
     // The members may be down, or not deployed yet.
     if (!(error instanceof ExternalError)) throw error;
   });

@@ -17,7 +17,7 @@ import type { MachineFile } from "../rendering/machine-layout";
 import type { PlannedChange } from "../terraform/json-output";
 import type { StateLocation } from "../terraform/state";
 import type { MachineReports } from "../verification/options";
-import type { PeerCaReader } from "../users/own-certificates";
+import type { TlsFileReader } from "../users/own-certificates";
 
 /** The operations on one cluster that each deployment target (AWS, SSH or local) implements. */
 export interface DeploymentTarget {
@@ -119,8 +119,8 @@ export interface Deployment {
    * member list. Undefined on AWS.
    */
   readonly isUnfinished?: boolean;
-  /** Reads the user's own `tls.peer.caFile` from the machines. Only over SSH, after {@link preflight}. */
-  readonly readPeerCas?: PeerCaReader;
+  /** Reads the user's own certificates and CAs from the machines. Only over SSH, after {@link preflight}. */
+  readonly readTlsFiles?: TlsFileReader;
   /**
    * Makes the next `cdktf deploy` apply `clients`, even if they are what Terraform has last seen. Only on AWS: a local
    * plan compares the users themselves.

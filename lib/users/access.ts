@@ -15,7 +15,12 @@ import { ensureClientCertificates } from "../project/certificates";
 import { applyQuestion, type Io } from "../project/io";
 import { applyAuth, planAuth, type AuthPlan } from "./authentication";
 import { planClients, type ClientsPlan } from "./clients";
-import { refuseOtherNames, refuseSharedCa, refuseUnfitOperator, type PeerCaReader } from "./own-certificates";
+import {
+  refuseOtherServedNames,
+  refuseUnfitFiles,
+  refuseUnfitOperator,
+  type TlsFileReader,
+} from "./own-certificates";
 import { PasswordFinder } from "./passwords";
 
 export interface AccessRequest {
@@ -28,7 +33,7 @@ export interface AccessRequest {
   readonly isNew: boolean;
   /** The finder of an earlier plan, which saves a second download of the database. @default - a new one */
   readonly passwords?: PasswordFinder;
-  readonly readPeerCas?: PeerCaReader | undefined;
+  readonly readTlsFiles?: TlsFileReader | undefined;
 }
 
 export interface AccessPlan {
@@ -69,8 +74,9 @@ export async function planAccess(
 
   const enables = auth?.switches === true && !isEnabled;
   if (hasOwnCertificates(cluster) && (enables || (auth?.administrators.length ?? 0) > 0)) {
-    await refuseOtherNames(client, cluster);
-    if (enables) await refuseSharedCa(cluster, request.readPeerCas);
+    const stillOpen = `until you then run ${quotedCommand("roll")}, every client can read and write all keys`;
+    await refuseOtherServedNames(client, cluster, ...(enables ? [stillOpen] : []));
+    if (enables) await refuseUnfitFiles(cluster, request.readTlsFiles);
   }
 
   const changes = clients?.changes ?? [];

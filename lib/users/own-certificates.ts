@@ -13,8 +13,16 @@ import { isPemFile, readPemFile } from "../x509/files";
 import { certificatesIn } from "../x509/pem";
 import { administratorsOf } from "./administrators";
 
-/** Reads the contents of `tls.peer.caFile` from the members' machines. */
-export type PeerCaReader = () => Promise<readonly Buffer[]>;
+/** The public TLS files of a member. A file that cannot be read is undefined. */
+export interface MemberFiles {
+  readonly name: string;
+  readonly certificate: Buffer | undefined;
+  readonly clientCa: Buffer | undefined;
+  readonly peerCa: Buffer | undefined;
+}
+
+/** Reads these files from the members' machines. */
+export type TlsFileReader = () => Promise<readonly MemberFiles[]>;
 
 /** The line of a plan for what `auth: true` does to the gateway. */
 export const GATEWAY_OFF =
@@ -62,37 +70,52 @@ export function refuseUnfitOperator(cluster: Cluster, isAuthEnabled: boolean): v
 }
 
 /**
- * Checks that a client cannot connect as a peer, which would bypass its permissions. The peer port is not tested,
- * because it is usually closed to this machine.
+ * Checks the members' files, which is possible before they start. The peer port is not tested, because it is usually
+ * closed to this machine.
  *
- * @param readPeerCas how to read the files on other machines. @default - only those that this machine knows count
- * @throws {UsageError} if the peers trust a CA that leads to the operator's certificate
+ * @param read how to read the files on other machines. @default - only those that this machine knows count
+ * @throws {UsageError} if a client could connect as a peer, or a member has an unexpected common name
  */
-export async function refuseSharedCa(cluster: Cluster, readPeerCas?: PeerCaReader): Promise<void> {
-  const peerCas = (await readPeerCas?.()) ?? knownPeerCas(cluster);
+export async function refuseUnfitFiles(cluster: Cluster, read?: TlsFileReader): Promise<void> {
+  const members = (await read?.()) ?? knownFiles(cluster);
   const { cert, ca } = operatorTls(cluster) ?? {};
-  const chain = withIssuers(certificatesIn(cert), certificatesIn(ca));
-  if (!peerCas.some((content) => isSignedByAny(chain, certificatesIn(content)))) return;
+  const ofClients = [cert, ...members.map(({ clientCa }) => clientCa)].flatMap((file) =>
+    certificatesIn(file),
+  );
+  const chains = withIssuers(ofClients, certificatesIn(ca));
 
-  throw new UsageError("tls.peer.caFile accepts the clients' CA, so a client could bypass its permissions", {
-    remedy: [
-      "put only a CA in that file that signs nothing but the peer certificates",
-      "if the cluster is running, set auth: keep, follow docs/certificates.md#give-the-peers-their-own-ca, and undo that edit",
-    ].join("\n"),
-  });
+  if (members.some(({ peerCa }) => isSignedByAny(chains, certificatesIn(peerCa)))) {
+    throw new UsageError(
+      "tls.peer.caFile accepts the clients' CA, so a client could bypass its permissions",
+      {
+        remedy: [
+          "put only a CA in that file that signs nothing but the peer certificates",
+          "if the cluster is running, set auth: keep, follow docs/certificates.md#give-the-peers-their-own-ca, and undo that edit",
+        ].join("\n"),
+      },
+    );
+  }
+  refuseOtherNames(cluster, members);
 }
 
-/** Returns the peers' CA files that are on this machine, or in the user data on AWS. */
-function knownPeerCas(cluster: Cluster): Buffer[] {
-  const { tls, members } = cluster;
-  const paths = members.flatMap(({ name }) => (tls ? tlsFilesOf(tls.peer, name).caFile : []));
-  if (cluster.target === "aws") {
-    const files = cluster.aws.cloudInit.write_files.filter(({ path }) => paths.includes(path));
-    return files.map(({ content }) => Buffer.from(content));
-  }
+/** Returns the members' files that are on this machine, or in the user data on AWS. */
+function knownFiles(cluster: Cluster): MemberFiles[] {
+  const read = (path: string): Buffer | undefined => {
+    if (cluster.target === "aws") {
+      const file = cluster.aws.cloudInit.write_files.findLast((written) => written.path === path);
+      return file && Buffer.from(file.content);
+    }
+    const file = readPemFile(path);
+    return isPemFile(file) ? file.content : undefined;
+  };
 
-  const files = TRAITS[cluster.target].isOnThisMachine ? paths.map((path) => readPemFile(path)) : [];
-  return files.filter(isPemFile).map(({ content }) => content);
+  const { tls, members } = cluster;
+  if (tls === undefined || cluster.target === "ssh") return [];
+  return members.map(({ name }) => {
+    const { certFile, caFile } = tlsFilesOf(tls.client, name);
+    const peerCa = read(tlsFilesOf(tls.peer, name).caFile);
+    return { name, certificate: read(certFile), clientCa: read(caFile), peerCa };
+  });
 }
 
 /** Adds the intermediate and root CAs to a chain. A client can send these, even if its own file lacks them. */
@@ -102,38 +125,55 @@ function withIssuers(chain: X509Certificate[], cas: readonly X509Certificate[]):
 }
 
 /**
- * Checks that the members that respond have the common names that are about to get the role root. Otherwise, they
- * could not take backups, and whoever has a certificate with such a name would be an administrator.
+ * Checks the common names in the certificates of the members that respond.
  *
- * @throws {UsageError} if a member serves a certificate with a different name
+ * @param remedies what else the user has to know after a refusal
+ * @throws {UsageError} if a member has an unexpected one
  */
-export async function refuseOtherNames(client: ClusterClient, cluster: Cluster): Promise<void> {
+export async function refuseOtherServedNames(
+  client: ClusterClient,
+  cluster: Cluster,
+  ...remedies: string[]
+): Promise<void> {
   const tls = operatorTls(cluster);
   if (!TRAITS[cluster.target].hasMemberUsers || tls === undefined) return;
 
   const probes = cluster.members.map(async ({ name, clientUrl }) => {
     const { endpoint } = client.all.find((member) => member.endpoint.url === clientUrl) ?? {};
     const handshake = endpoint && (await probeTls(endpoint, secureContextOf(tls), defaultCallTimeoutMs));
-    const [certificate] = handshake?.chain ?? [];
-    return certificate ? [{ name, served: commonNameOf({ cert: Buffer.from(certificate.toString()) }) }] : [];
+    return { name, certificate: Buffer.from(handshake?.chain[0]?.toString() ?? "") };
   });
-  const members = (await Promise.all(probes)).flat();
-  const differing = (template: string | undefined) =>
-    members.filter(({ name, served }) => served !== commonNameOfMember(name, template));
+  refuseOtherNames(cluster, await Promise.all(probes), remedies);
+}
 
-  const wrong = differing(cluster.tls?.commonName);
+/**
+ * Throws unless the members have the common names that are about to get the role root. Otherwise, they could not take
+ * backups, and any other certificate with such a name would be an administrator's.
+ */
+function refuseOtherNames(
+  { tls, target }: Cluster,
+  members: readonly Pick<MemberFiles, "name" | "certificate">[],
+  remedies: readonly string[] = [],
+): void {
+  const found = members
+    .filter(({ certificate }) => TRAITS[target].hasMemberUsers && certificatesIn(certificate).length > 0)
+    .map(({ name, certificate }) => ({ name, commonName: commonNameOf({ cert: certificate }) }));
+  const differing = (template: string | undefined) =>
+    found.filter(({ name, commonName }) => commonName !== commonNameOfMember(name, template));
+
+  const wrong = differing(tls?.commonName);
   if (wrong[0] === undefined) return;
 
-  const found = wrong.map(({ name, served }) => `${name} has ${served ? quoteForShell(served) : "none"}`);
-  const template = wrong[0].served?.replaceAll(wrong[0].name, "{member}");
-  const fits = template !== undefined && differing(template).length === 0;
+  const template = wrong[0].commonName?.replaceAll(wrong[0].name, "{member}");
+  const remedy =
+    template !== undefined && differing(template).length === 0
+      ? `set tls.client.commonName: ${JSON.stringify(template)}`
+      : "give the members certificates whose common names differ only in the member's name, and set tls.client.commonName; if that takes a deploy, set auth: keep for it";
+  const names = wrong.map(
+    ({ name, commonName }) => `${name} has ${commonName ? quoteForShell(commonName) : "none"}`,
+  );
   throw new UsageError(
-    `the members' certificates do not have the common names of tls.client.commonName: ${joinAnd(found)}`,
-    {
-      remedy: fits
-        ? `set tls.client.commonName: ${JSON.stringify(template)}`
-        : "give the members certificates whose common names differ only in the member's name, and set tls.client.commonName" +
-          "\nif that takes a deploy, set auth: keep for it",
-    },
+    `the members' certificates do not have the common names of tls.client.commonName: ${joinAnd(names)}`,
+    { remedy: [remedy, ...remedies].join("\n") },
   );
 }

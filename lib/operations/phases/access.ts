@@ -8,7 +8,7 @@ import { NO_WORK } from "../../targets/target";
 import { isRunByTerraform } from "../../terraform/deploy-variables";
 import { applyAccess, linesOf, planAccess, type AccessPlan, type AccessRequest } from "../../users/access";
 import { planFirstClients, type ClientsPlan } from "../../users/clients";
-import { refuseSharedCa, refuseUnfitOperator } from "../../users/own-certificates";
+import { refuseUnfitFiles, refuseUnfitOperator } from "../../users/own-certificates";
 import { PasswordFinder } from "../../users/passwords";
 import type { ChangeContext, CheckedSurvey, Phase, PhaseWork, RunState } from "./phase";
 import { asksFor } from "./plan";
@@ -25,7 +25,7 @@ export const access: Phase = async (survey, context, earlier) => {
     occasion: isRunByTerraform() ? "deploy" : "change",
     isNew: survey.clusterState.listed.length === 0 || deployment.isUnfinished === true,
     passwords: new PasswordFinder(io),
-    readPeerCas: deployment.readPeerCas,
+    readTlsFiles: deployment.readTlsFiles,
   };
   // No command may leave a cluster open that it has created.
   if (request.isNew && managesAccess(cluster)) return forNewCluster(survey, request, context);
@@ -45,7 +45,7 @@ async function forNewCluster(
   // On AWS, the resources can be deployed without the operator's files.
   if (hasOwnCertificates(cluster) && operatorTls(cluster) !== undefined) {
     refuseUnfitOperator(cluster, false);
-    if (enablesAuth) await refuseSharedCa(cluster, request.readPeerCas);
+    if (enablesAuth) await refuseUnfitFiles(cluster, request.readTlsFiles);
   }
 
   const clients = planFirstClients(cluster);

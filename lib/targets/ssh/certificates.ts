@@ -13,6 +13,7 @@ import { UPDATE_PKI } from "../../pki/advice";
 import { PLANES } from "../../pki/plan";
 import { refuseOutdatedFolder, type DeployedCertificate } from "../../project/outdated-pki";
 import { hashOf, isAcceptedBy, keepsTrust } from "../../project/trust";
+import type { MemberFiles } from "../../users/own-certificates";
 import { validFrom, expiresAt, expiresSoon, lifetimeOf, namesOf } from "../../x509/facts";
 import { isPemFile, readPemFile, tlsProblems } from "../../x509/files";
 import { certificatesIn } from "../../x509/pem";
@@ -86,14 +87,20 @@ function installedCertificates(fleet: Fleet): DeployedCertificate[] {
   });
 }
 
-/** Returns the contents of the user's own `tls.peer.caFile` on each machine that can be reached. */
-export function readPeerCas({ cluster: { tls }, wanted }: Fleet): Promise<Buffer[]> {
+/** Returns the user's own certificates and CAs on each machine that can be reached. */
+export function readOwnFiles({ cluster: { tls }, wanted }: Fleet): Promise<MemberFiles[]> {
   if (tls === undefined) return Promise.resolve([]);
 
-  const read = async (host: Host): Promise<Buffer> => {
-    const { caFile } = tlsFilesOf(tls.peer, host.machine.name);
-    const { ca = "" } = await host.run([["report_ca", "ca", caFile, MAX_INPUT_BYTES]]);
-    return Buffer.from(ca, "base64");
+  const read = async (host: Host): Promise<MemberFiles> => {
+    const { name } = host.machine;
+    const { certFile, caFile } = tlsFilesOf(tls.client, name);
+    const facts = await host.run([
+      ["report_certificates", "certificate", certFile, MAX_INPUT_BYTES],
+      ["report_certificates", "clientCa", caFile, MAX_INPUT_BYTES],
+      ["report_certificates", "peerCa", tlsFilesOf(tls.peer, name).caFile, MAX_INPUT_BYTES],
+    ]);
+    const file = (fact: string): Buffer => Buffer.from(facts[fact] ?? "", "base64");
+    return { name, certificate: file("certificate"), clientCa: file("clientCa"), peerCa: file("peerCa") };
   };
   return Promise.all(wanted.filter(({ failure }) => failure === undefined).map(read));
 }

@@ -26,7 +26,7 @@ import {
 } from "../target";
 import { describeRepairs } from "./access";
 import { SshBackupStore } from "./backups";
-import { checkPki, readPeerCas, memberCertificates } from "./certificates";
+import { checkPki, memberCertificates, readOwnFiles } from "./certificates";
 import type { Fleet } from "./fleet";
 import type { Host } from "./host";
 import { SshMachines } from "./machines";
@@ -81,7 +81,7 @@ export class SshDeployment implements Deployment {
     return this.fleet.own.filter((host) => this.fleet.installedOn(host).forcing.isInEnvFile);
   }
 
-  readonly readPeerCas = (): Promise<Buffer[]> => readPeerCas(this.fleet);
+  readonly readTlsFiles: Deployment["readTlsFiles"] = () => readOwnFiles(this.fleet);
 
   backups({ leavesReserve = false } = {}): SshBackupStore {
     return new SshBackupStore(this.fleet, { ...this.options, leavesReserve }, this.io);

@@ -43,6 +43,7 @@ type MachineFunction =
   | "repair_data"
   | "repair_file"
   | "report_ca"
+  | "report_certificates"
   | "require_room_to_restart"
   | "send"
   | "send_log"

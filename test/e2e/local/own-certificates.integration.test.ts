@@ -199,6 +199,14 @@ test("own certificates: a client cannot have the operator's name, or connect as 
   expect(await bed.refuses(bed.up)).toContain("tls.peer.caFile accepts the clients' CA");
 
   writeFileSync(peerCa, onlyPeers);
+
+  // The clients can have more CAs than that of the operator.
+  const { caFile } = bed.driver.tls;
+  const onlyClients = readFileSync(caFile);
+  appendFileSync(caFile, onlyPeers);
+  expect(await bed.refuses(bed.up)).toContain("tls.peer.caFile accepts the clients' CA");
+  writeFileSync(caFile, onlyClients);
+
   const useAsOperator = (name: string): void => {
     for (const kind of ["crt", "key"])
       copyFileSync(fileOf(bed, `${name}.${kind}`), fileOf(bed, `ops.${kind}`));
