@@ -154,7 +154,6 @@ const deleteRole = (user: string, role: string): AccessStep => ({
   user,
   kind: "delete-role",
   role,
-  isNeeded: true,
 });
 
 /** Returns the temporary roles that a killed run has left for a client: see apply.ts. */
@@ -222,7 +221,7 @@ function setsPassword(name: string, { isAuthEnabled, isNew, users, roles, logins
 
 function changeOf(wanted: WantedClient, state: Found): ClientChange | undefined {
   const { name } = wanted;
-  const steps = stepsFor(wanted, state).filter(({ isNeeded }) => isNeeded);
+  const steps = stepsFor(wanted, state);
   if (steps.length === 0) return undefined;
 
   const kind = kindOf(name, state);
@@ -258,15 +257,15 @@ function stepsFor(wanted: WantedClient, state: Found): AccessStep[] {
   const user = state.users.get(name);
   const holds = (held: string): boolean => user !== undefined && hasRole(user, held);
 
-  return [
-    { user: name, kind: "role", role, isNeeded: !state.roles.has(role) },
-    { user: name, kind: "user", password, isNeeded: user === undefined },
-    { user: name, kind: "password", password: password ?? "", isNeeded: setsPassword(name, state) },
-    ...permissionSteps(wanted, state),
-    { user: name, kind: "user-role", role, isNeeded: !holds(role) },
-    { user: name, kind: "user-role", role: ROOT, isNeeded: wanted.isRoot && !holds(ROOT) },
-    ...otherRoleSteps(wanted, state),
-  ];
+  // Each change fails the requests of all clients that are under way, even if it has no effect.
+  const steps: AccessStep[] = [];
+  if (!state.roles.has(role)) steps.push({ user: name, kind: "role", role });
+  if (user === undefined) steps.push({ user: name, kind: "user", password });
+  if (setsPassword(name, state)) steps.push({ user: name, kind: "password", password: password ?? "" });
+  steps.push(...permissionSteps(wanted, state));
+  if (!holds(role)) steps.push({ user: name, kind: "user-role", role });
+  if (wanted.isRoot && !holds(ROOT)) steps.push({ user: name, kind: "user-role", role: ROOT });
+  return [...steps, ...otherRoleSteps(wanted, state)];
 }
 
 /** Returns the steps for a client's own role. Those that only add access come first. */
@@ -291,7 +290,7 @@ function otherRoleSteps({ name, isRoot }: WantedClient, state: ClientsState): Ac
     // A role with the user's name would otherwise give its old access to a later user of this name.
     const isOwn =
       role === name && [...state.users.values()].filter((user) => hasRole(user, role)).length === 1;
-    return isOwn ? deleteRole(name, role) : { user: name, kind: "revoke-role", role, isNeeded: true };
+    return isOwn ? deleteRole(name, role) : { user: name, kind: "revoke-role", role };
   });
   return [...steps, ...bridges.map((role) => deleteRole(name, role))];
 }

@@ -12,6 +12,7 @@ import { ExternalError } from "../../common/errors";
 import { counted, joinAnd } from "../../common/messages";
 import type { Progress } from "../../common/print";
 import { dataPaths, MACHINE } from "../../rendering/machine-layout";
+import type { TlsFileReader } from "../../users/own-certificates";
 import {
   NO_WORK,
   type Deployment,
@@ -81,7 +82,7 @@ export class SshDeployment implements Deployment {
     return this.fleet.own.filter((host) => this.fleet.installedOn(host).forcing.isInEnvFile);
   }
 
-  readonly readTlsFiles: Deployment["readTlsFiles"] = () => readOwnFiles(this.fleet);
+  readonly readTlsFiles: TlsFileReader = () => readOwnFiles(this.fleet);
 
   backups({ leavesReserve = false } = {}): SshBackupStore {
     return new SshBackupStore(this.fleet, { ...this.options, leavesReserve }, this.io);
