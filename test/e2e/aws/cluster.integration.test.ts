@@ -226,7 +226,8 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
       expect(lastScreen(output)).toMatch(
         /cluster demo on AWS is not verified.*still off, enable.*`cdktf-etcd roll --cluster cluster.yaml`/,
       );
-      // An instance with its attachment and its record are replaced. Its volume is only added, the check only destroyed.
+      // An instance with its attachment and its record are replaced.
+      // Its volume is only added, and the check only destroyed.
       expect(output).toMatch(/Resources: 4 added, \d+ changed, 4 destroyed/);
       const before = state;
       const [oldVolume, brokenVolume] = [dataVolume("etcd-0"), dataVolume("etcd-1")];
@@ -291,6 +292,11 @@ describe("cluster on AWS", { timeout: STEP_MS }, () => {
 
   test("plan: fails if it would delete members that have lost their instances", async () => {
     const InstanceIds = ["etcd-1", "etcd-2"].map((member) => instanceOf(state, member).id);
+    for (const InstanceId of InstanceIds)
+      await life.project.emulator.response("ec2", "modify_instance_attribute", {
+        InstanceId,
+        DisableApiTermination: { Value: false },
+      });
     await life.project.emulator.response("ec2", "terminate_instances", { InstanceIds });
     const { errors } = await life.with({ members: 1 }, () => life.synthAndPlan());
     expect(errors.join()).toContain("A member without an instance is no longer in the definition");
