@@ -92,7 +92,7 @@ export function restoredUsers(
       const present = await withClient((client) => listPermissions(client, undefined, signal)).catch(
         ignoreOwnError,
       );
-      lostAccess = describeEntries(cluster, leaves, present);
+      lostAccess = describeEntries(cluster, leaves, present, state);
     },
 
     apply: (restore) => applyToRestored(cluster, bringsUsers(restore), context, markClientsDue),
@@ -152,6 +152,7 @@ function describeEntries(
   cluster: Cluster,
   leaves: readonly LeafPlan[],
   present: GrantReport | undefined,
+  restored: Authentication,
 ): string[] {
   const placeholder = [{ name: "", permissions: readWrite("/PREFIX/") }];
   const entries = leaves.map(({ owner: name, hasCommonName }) => {
@@ -160,7 +161,11 @@ function describeEntries(
   });
   const passwords = leaves
     .filter(({ hasCommonName }) => !hasCommonName)
-    .map(({ owner }) => `first put the password of ${owner} in ${pkiLayout(cluster).passwordFile(owner)}`);
+    .flatMap(({ owner }) => [
+      `first put the password of ${owner} in ${pkiLayout(cluster).passwordFile(owner)}`,
+      // etcd cannot add a password to a user that was created without one.
+      ...(restored.users.has(owner) ? [`and run \`${etcdctlCommand("user delete", owner)}\``] : []),
+    ]);
 
   return [
     `if these applications should have access, add this to the definition, and run ${quotedCommand("up")}:`,

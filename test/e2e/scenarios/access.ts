@@ -1,7 +1,9 @@
 /** The rows of the table for which command applies `clients` and `auth`, and for both keys together. */
-import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
+import { parse } from "yaml";
+import type { Clients } from "../../../lib/cluster/definition-clients";
 import { Application } from "../../support/load/application";
 import type { Testbed } from "../../support/testbed";
 import {
@@ -85,6 +87,29 @@ const COMMANDS: readonly Scenario[] = [
       expect(await run(bed, restore)).toMatch(/continuing the restore[^]*client shop: create its user/);
       expect(await write(bed, "shop")).toBe(OK);
       expect(await write(bed, "shop", { key: "/cart/a" })).toContain(DENIED);
+    },
+  },
+];
+
+const RESTORED_USERS: readonly Scenario[] = [
+  {
+    title: "access: the advice of a restore gives a user without a password its login back",
+    on: { local: "integration" },
+    from: { members: ONE },
+    async run(bed) {
+      await bed.stopWriting();
+      await run(bed, "pki issue --client patroni --no-common-name");
+      await bed.etcdctl("user add patroni --no-password");
+      await run(bed, "backup take --call-timeout 60s");
+      await bed.etcdctl("user delete patroni");
+
+      const output = await run(bed, "restore --with-users --yes");
+      const advice = /(patroni: \{.*)\n.* password of patroni in (\S+)\nand run `cdktf-etcd (.*)`/;
+      const [, entry = "", file = "", remove = ""] = advice.exec(output) ?? expect.fail(output);
+      writeFileSync(join(bed.driver.folder, file), "secret\n", { mode: 0o600 });
+      await run(bed, remove);
+      await declare(bed, parse(entry.replace("PREFIX", "patroni")) as Clients);
+      expect(await writeWithPassword(bed, "patroni")).toBe(OK);
     },
   },
 ];
@@ -182,4 +207,4 @@ const CERTIFICATES: readonly Scenario[] = [
   },
 ];
 
-export const ACCESS: readonly Scenario[] = [...COMMANDS, ...AUTH_KEEP, ...CERTIFICATES];
+export const ACCESS: readonly Scenario[] = [...COMMANDS, ...RESTORED_USERS, ...AUTH_KEEP, ...CERTIFICATES];
