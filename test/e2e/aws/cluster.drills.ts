@@ -1,0 +1,2 @@
+/** The whole chain, of which CI runs only a part. */
+import "./cluster.integration.test";
