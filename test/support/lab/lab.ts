@@ -23,6 +23,7 @@ import { MachineHost } from "./hypervisor/machine-host";
 import { rootFileSystem } from "./image/root-file-system";
 import { trustCa } from "./image/trust-ca";
 import { overrideUnits } from "./image/unit-overrides";
+import { writeMachineFile } from "./image/write-file";
 import { labDefinition, REGION, sessionManagerDefinition } from "./lab-definition";
 import type { Refusal } from "./network/packet-filter";
 import { VpcNetwork } from "./network/vpc-network";
@@ -56,6 +57,8 @@ export class Lab {
   readonly cutOffAtBoot = new Set<string>();
   /** Member whose agent of Session Manager IAM refuses at its first start. If set, all new machines have an agent. */
   refusedAgent: string | undefined;
+  /** More files in the image of new instances, as in the user's own AMI. The paths are absolute. */
+  readonly imageFiles: { readonly path: string; readonly content: string }[] = [];
   /** Instances that were stopped through AWS while the quorum needed them. */
   readonly unsafeStops: string[] = [];
   /** Gets a line when a machine starts, stops or gets its volume. */
@@ -352,6 +355,8 @@ export class Lab {
         prepareRoot: async (folder) => {
           await trustCa(folder, this.services.caPem);
           await overrideUnits(folder);
+          for (const { path, content } of this.imageFiles)
+            await writeMachineFile(folder, path.slice(1), content);
           if (this.cluster.aws.sessionManager || this.refusedAgent !== undefined) {
             await installAgent(folder, this.machine(name).instanceId, name === this.refusedAgent);
           }
