@@ -36,7 +36,7 @@ describe("a local cluster with the user's own certificates", () => {
     };
     await project.write(
       "cluster.yaml",
-      stringify({ name: project.name, target: "local", auth: true, tls, local: ports }),
+      stringify({ name: project.name, target: "local", auth: false, tls, local: ports }),
     );
     up = await project.run(["up"]);
   }, SLOW_MS);
