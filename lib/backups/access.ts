@@ -115,8 +115,9 @@ function enabled(state: Authentication, { cluster, administrators }: Request): A
   if (state.isEnabled) return state;
   if (hasManagedPki(cluster)) return withAuthEnabled(state, administrators.names);
   // The names in the members' own certificates can only be checked when they serve, so their users follow later.
-  if (cluster.auth === true)
+  if (cluster.auth === true) {
     return withAuthEnabled(state, [...new Set([ROOT, administrators.operator ?? ROOT])]);
+  }
 
   throw new UsageError("authentication is on, but this backup has none, so every client could use all keys", {
     remedy: "use a backup with authentication, or set auth: false to restore this one without it",

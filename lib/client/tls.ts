@@ -1,5 +1,5 @@
 /** The certificates of all connections to members: for gRPC, for HTTP and for probes. */
-import { createSecureContext, type SecureContext } from "node:tls";
+import { createSecureContext, type PeerCertificate, type SecureContext } from "node:tls";
 import { UsageError } from "../common/errors";
 import { reasonOf } from "../common/messages";
 import type { Trust } from "../x509/faults";
@@ -32,8 +32,9 @@ export interface TlsOptions {
 export function commonNameOf(tls: TlsOptions | undefined): string | undefined {
   // Unlike the text in `subject`, this has no escapes. Of several names, Go takes the last: `FillFromRDNSequence` in
   // https://pkg.go.dev/crypto/x509/pkix
-  const names = certificatesIn(tls?.cert)[0]?.toLegacyObject().subject?.CN;
-  return [names].flat().at(-1);
+  const [certificate] = certificatesIn(tls?.cert);
+  const { subject }: Partial<PeerCertificate> = certificate?.toLegacyObject() ?? {};
+  return [subject?.CN].flat().at(-1);
 }
 
 /** Returns the CAs to trust (`ca`, or else this machine's default CAs), with a description for error messages. */

@@ -168,8 +168,8 @@ export async function withCluster<T>(
 }
 
 /**
- * Applies `clients` and `auth` if that is still pending, waits for the cluster to become healthy, and returns the result of
- * the checks. Returns undefined without checking if `result.outputs` is not set, e.g. after a dry run.
+ * Applies `clients` and `auth` if that is still pending, waits for the cluster to become healthy, and returns the
+ * result of the checks. Returns undefined without checking if `result.outputs` is not set, e.g. after a dry run.
  */
 export async function verifyChanges(
   result: ChangeResult,

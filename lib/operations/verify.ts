@@ -160,8 +160,9 @@ async function notVerifiedError(reason: string, accessAdvice: string, options: C
     `${accessAdvice}; then run the same command again`,
   ];
   // A machine that cannot verify the cluster cannot have applied `auth` either.
-  if (auth !== undefined || clients !== undefined)
+  if (auth !== undefined || clients !== undefined) {
     remedy.push(authReminder({ auth, clients }, commandFor("roll")));
+  }
   if (postDeployCheck) remedy.push("to deploy without the check, set postDeployCheck: false");
 
   return new ExternalError(`cluster ${labelOf(deployed)} is not verified: ${reason}`, {

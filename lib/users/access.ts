@@ -73,11 +73,7 @@ export async function planAccess(
     : undefined;
 
   const enables = auth?.switches === true && !isEnabled;
-  if (hasOwnCertificates(cluster) && (enables || (auth?.administrators.length ?? 0) > 0)) {
-    const stillOpen = `until you then run ${quotedCommand("roll")}, every client can read and write all keys`;
-    await refuseOtherServedNames(client, cluster, ...(enables ? [stillOpen] : []));
-    if (enables) await refuseUnfitFiles(cluster, request.readTlsFiles);
-  }
+  if (auth !== undefined && hasOwnCertificates(cluster)) await checkMembers(client, cluster, request, auth);
 
   const changes = clients?.changes ?? [];
   const asksForAll = isEnabled && TRAITS[cluster.target].asks;
@@ -87,6 +83,22 @@ export async function planAccess(
   const takesAway = isEnabled && changes.some(endsReading) ? "taking access away" : undefined;
   const endsWatchesAfter = enables ? "enabling authentication" : takesAway;
   return { member, clients, auth, needConsent, endsWatchesAfter };
+}
+
+/** Checks the user's own certificates before the members become administrators, or authentication is enabled. */
+async function checkMembers(
+  client: ClusterClient,
+  cluster: Cluster,
+  { readTlsFiles }: AccessRequest,
+  { administrators, switches }: AuthPlan,
+): Promise<void> {
+  if (switches && cluster.auth === true) {
+    const stillOpen = `until you then run ${quotedCommand("roll")}, every client can read and write all keys`;
+    await refuseOtherServedNames(client, cluster, stillOpen);
+    await refuseUnfitFiles(cluster, readTlsFiles);
+  } else if (administrators.length > 0) {
+    await refuseOtherServedNames(client, cluster);
+  }
 }
 
 function plansAuth({ auth }: Cluster, { occasion }: AccessRequest, isEnabled: boolean): boolean {

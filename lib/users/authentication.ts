@@ -88,8 +88,9 @@ export async function planAuth(
 
   const compared = compareAdministrators(wanted, users, withPassword);
   const conflicting = compared.filter(({ conflicts }) => conflicts.length > 0);
-  if (conflicting.length > 0 && !(isNew && enables))
+  if (conflicting.length > 0 && !(isNew && enables)) {
     throw conflictError(cluster, conflicting, names.isAuthEnabled);
+  }
   const administrators = compared.map(replacedIfConflicting).filter(({ steps }) => steps.length > 0);
 
   const summary = administrators.length === 0 ? [] : [`grant the role root to ${namesOf(administrators)}`];

@@ -48,7 +48,7 @@ export const openGatewayError = (): UsageError =>
 /**
  * Checks that the operator's certificate names a user that can be an administrator.
  *
- * @param isAuthEnabled whether the cluster has its administrators. A client with the role root can then be the operator.
+ * @param isAuthEnabled whether the administrators exist. A client with the role root can then be the operator.
  * @throws {UsageError} if the certificate has no common name, or that of a client
  */
 export function refuseUnfitOperator(cluster: Cluster, isAuthEnabled: boolean): void {

@@ -71,11 +71,7 @@ export function restoredUsers(
         (name) => !keepsUsers && isRootIn(state, name) && !isRootIn(before, name) && !known.includes(name),
       );
       if (!isEnabled && plan.keepsAuth !== true) return;
-      if (hasDefaultGateway(cluster)) throw openGatewayError();
-      if (forbidsGateway(cluster)) {
-        onLine(`unless it is off already, ${GATEWAY_OFF}`);
-        if (before?.isEnabled !== true) onLine(UNKNOWN_APPLICATIONS_WARNING);
-      }
+      reviewGateway(cluster, before).forEach((line) => onLine(line));
 
       const withPassword = [...users].flatMap(([name, { passwordHash }]) => (passwordHash ? name : []));
       const leaves = keepsUsers || appliesClients ? [] : lockedOut(cluster, [...users.keys()], withPassword);
@@ -109,6 +105,19 @@ export function restoredUsers(
       lostAccess.forEach((line) => onLine(line));
     },
   };
+}
+
+/**
+ * Returns the lines of the plan about the user's own certificates, for members that start with authentication.
+ *
+ * @throws {UsageError} if their HTTP gateway would bypass it
+ */
+function reviewGateway(cluster: Cluster, before: Authentication | undefined): string[] {
+  if (hasDefaultGateway(cluster)) throw openGatewayError();
+  if (!forbidsGateway(cluster)) return [];
+
+  const lockout = before?.isEnabled === true ? [] : [UNKNOWN_APPLICATIONS_WARNING];
+  return [`unless it is off already, ${GATEWAY_OFF}`, ...lockout];
 }
 
 /** Returns the lines of the plan about what `clients` does to the users of a backup. */

@@ -26,7 +26,6 @@ import type { Instance } from "@cdktf/provider-aws/lib/instance";
 import { Lazy, TerraformIterator, TerraformStack, Token } from "cdktf";
 import type { Postcondition, Precondition } from "cdktf";
 import { Construct } from "constructs";
-import { UNSET_ACCESS } from "../../cluster/access";
 import type { AwsCluster, Member } from "../../cluster/cluster";
 import {
   LINE_SUPPORT,
@@ -43,6 +42,7 @@ import { rollCommand } from "../etcd-stack";
 import { addLocal, addExpressionLocal, addListLocal } from "../hcl-string";
 import { CAS_TAG, CLUSTER_TAG, MEMBER_TAG, REPLACES_TAG } from "../tags";
 import { TerraformData } from "../terraform-data";
+import { unsetAccessConditions } from "./unset-access";
 
 /** States in which an EC2 instance counts as existing. Replaced instances are `shutting-down` or `terminated`. */
 const EXISTING = ["pending", "running", "stopping", "stopped"];
@@ -112,7 +112,7 @@ export class DeployedMembers extends Construct {
           this.addAddressCheck(),
           this.addTerminatedMemberCheck(names),
           this.addReleaseCheck(),
-          ...this.accessConditions(),
+          ...unsetAccessConditions(cluster, this.isEmpty),
         ],
       },
     });
@@ -127,15 +127,6 @@ export class DeployedMembers extends Construct {
   /** Terraform expression for whether the plan found no member. A member keeps its interface without an instance. */
   get isEmpty(): string {
     return `length(${this.interfaceIds}) == 0`;
-  }
-
-  /** Returns a condition that fails the first deploy if the definition does not say who may use the keys. */
-  private accessConditions(): Precondition[] {
-    if (this.cluster.isAccessUnset !== true) return [];
-
-    // Terraform does not wrap lines that start with a space.
-    const lines = [`${UNSET_ACCESS.message}:\n`, ...UNSET_ACCESS.remedies.map((remedy) => `  ${remedy}`)];
-    return [{ condition: `\${!(${this.isEmpty})}`, errorMessage: lines.join("\n") }];
   }
 
   /** Makes `terraform plan` fail for a deployed cluster if a tag of an EC2 instance is "known after apply". */
