@@ -1,6 +1,6 @@
 /** The output of `connect`. connect.drills.ts uses it with real clients. */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { EXIT } from "../../lib/cli/exit-codes";
@@ -260,8 +260,10 @@ describe("connect: an application does not get a key with full access", () => {
     expect(await refusal("--client", "k3s", ...K3S)).toContain("use --client with a new name");
 
     const options = ["--client", "k3s-2", ...K3S];
-    const [, command = ""] = /cdktf-etcd (pki .*)/.exec((await cli("connect", ...options)).stderr) ?? [];
-    await cli(...command.split(" "));
+    const [, entry = ""] = /in clients, write `(.*?)`/.exec((await cli("connect", ...options)).stderr) ?? [];
+    appendFileSync("cluster.yaml", `\nclients:\n  ${entry}\n`);
+    // Like `up`, this creates the certificate.
+    await cli("pki", "init");
     expect(await connect(...options)).toContain("k3s-2.key");
   });
 

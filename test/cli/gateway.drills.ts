@@ -17,7 +17,7 @@ test("verify: advises turning the gateway off with your own certificates", async
     operator: files("client", "clients/operator"),
   };
   const definition = { members: 1, tls: own };
-  await project.define(definition);
+  await project.define({ ...definition, etcd: { settings: { enableGrpcGateway: true } } });
   await project.succeeds("up");
   expect(await verify()).toMatch(/with your own certificates, [^]*enableGrpcGateway: false/);
   await project.define({ ...definition, etcd: { settings: { enableGrpcGateway: false } } });
