@@ -220,7 +220,7 @@ export const AUTHENTICATION: readonly Scenario[] = [
 
       const [yaml] = /^ +clients:\n( {4,}\w.*\n)+/m.exec(restored) ?? expect.fail(restored);
       await bed.edit(parse(yaml) as { clients: Clients });
-      await bed.succeeds(withoutYes(bed));
+      await bed.succeeds(bed.up);
       await run(bed, write);
 
       // The next row expects no declared client.
