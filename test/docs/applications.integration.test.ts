@@ -4,6 +4,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test
 import { parse, stringify } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { CliProject, STACK } from "../support/cli";
+import { userCommands } from "../support/manual-users";
 import { slowLink } from "../support/network/slow-link";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS, WAIT } from "../support/timeouts";
@@ -68,7 +69,7 @@ describe("docs/applications.md", { timeout: HANG_MS }, () => {
   beforeEach(() => void vi.stubEnv("ETCDCTL_COMMAND_TIMEOUT", "30s"));
   afterAll(() => project?.dispose(), HANG_MS);
 
-  test("enable it by hand: keeps a user that an application has created before", async () => {
+  test("auth: keep: verify reports a user that an application has created before authentication", async () => {
     const early = await project.run(["pki", "issue", "--client", "early"]);
     expect(early.stderr).toMatch(
       /^warning: authentication is not enabled: .*\n.*set auth: true.*\n {4}cdktf-etcd up$/m,
@@ -82,11 +83,12 @@ describe("docs/applications.md", { timeout: HANG_MS }, () => {
     await project.etcdctl(["user", "add", "early", "--no-password", ...asEarly]);
     await project.etcdctl(["user", "grant-role", "early", "root", ...asEarly]);
 
-    await follow(project, ...blocksOf("Enable it by hand", "sh"));
+    const administrators = ["root", "operator"].flatMap((name) => userCommands(name, { root: true }));
+    for (const words of [...administrators, ["auth", "enable"]]) await project.succeeds("etcdctl", ...words);
     expect(await project.succeeds("verify")).toContain("besides root and operator: early\n");
   });
 
-  test("enable it by hand: commands print the remedy if the operator has no user", async () => {
+  test("auth: keep: commands print the remedy if the operator has no user", async () => {
     await project.etcdctl(["user", "delete", "operator"]);
     let remedy: string[] = [];
     for (const command of [["grant"], ["etcdctl", "get", "/app/colour"]]) {

@@ -1,10 +1,12 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { appendFileSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { EndpointProblem, MemberClient, parseEndpoints } from "../../lib/client";
 import { verify } from "../../lib/verification";
 import * as handshakes from "../../lib/verification/probes/tls-handshake";
-import { CliProject, type RunOptions } from "../support/cli";
+import { CliProject } from "../support/cli";
 import { defaultEtcd } from "../support/etcd";
+import { userCommands } from "../support/manual-users";
 import { RawCluster, type RawClusterOptions } from "../support/raw-cluster";
 import { failedChecks } from "./support/reports";
 
@@ -15,14 +17,13 @@ async function start(options: Partial<RawClusterOptions>): Promise<RawCluster> {
 }
 
 /** Runs the commands that a failing `verify` prints, word for word, and returns their output. */
-async function followAdvice(project: CliProject, args: string[], options?: RunOptions): Promise<string> {
+async function followAdvice(project: CliProject, args: string[]): Promise<string> {
   const { code, stdout } = await project.run(args);
   expect(code, stdout).toBe(1);
   const commands = [...stdout.matchAll(/`([^`]+)`/g)].map(([, command = ""]) => command);
   expect(commands, stdout).not.toEqual([]);
   const result = await project.shell(
     commands.map((one) => one.replace(/^cdktf-etcd /, "$CLI ")).join(" && "),
-    options,
   );
   expect(result.code, stdout + result.output).toBe(0);
   return result.output;
@@ -101,23 +102,31 @@ test("verify: its advice revokes and grants access in a cluster with auth: true"
   }
   const asApp = ["--cert", "pki/e2e.local/clients/app.crt", "--key", "pki/e2e.local/clients/app.key"];
   expect(await project.succeeds("verify", ...asApp)).not.toContain("revoke-role -- operator");
-  for (const line of [
-    "verify --strict --checks full-access",
-    "verify --cert pki/e2e.local/clients/app.crt --key pki/e2e.local/clients/app.key --checks write-read",
-  ]) {
-    await followAdvice(project, line.split(" "));
-    await project.succeeds(...line.split(" "));
-  }
+  const fullAccess = "verify --strict --checks full-access".split(" ");
+  await followAdvice(project, fullAccess);
+  await project.succeeds(...fullAccess);
   // The revoked users may have had watches.
   expect(await project.succeeds("verify", "--checks", "open-watches")).toContain("open watches may still");
+
+  const writeRead = ["verify", ...asApp, "--checks", "write-read"];
+  const { stdout } = await project.run(writeRead);
+  const [, entry = ""] = /in clients,\s+write\s+`([^`]+)`/.exec(stdout) ?? expect.fail(stdout);
+  appendFileSync(join(project.folder, "cluster.yaml"), `clients:\n  ${entry.replace(/\s+/g, " ")}\n`);
+  await project.succeeds("up");
+  await project.succeeds(...writeRead);
 });
 
 test("verify: its advice grants access to a user with a password, with --endpoints and TLS", async () => {
   const cluster = await start({ size: 1 });
-  for (const line of ["user add root:secret", "user add app:own", "user grant-role root root", "auth enable"])
-    await cluster.etcdctl(line.split(" "));
+  const users = [
+    userCommands("root", { root: true, password: "secret" }),
+    userCommands("app", { password: "own" }),
+  ];
+  for (const words of [...users.flat(), ["auth", "enable"]]) await cluster.etcdctl(words);
   const project = await CliProject.create();
   const args = ["verify", ...cluster.cliOptions, "--user", "app:own", "--checks", "write-read"];
-  await followAdvice(project, args, { env: { ETCDCTL_PASSWORD: "secret" } });
+  const { stdout } = await project.run(args);
+  const [, command = ""] = /`etcdctl\s([^`]+)`/.exec(stdout) ?? expect.fail(stdout);
+  await cluster.etcdctl([...command.replace("ROLE", "app").split(/\s+/), "--user", "root:secret"]);
   await project.succeeds(...args);
 });
