@@ -25,7 +25,7 @@ const PLAIN_URL = /^[\w.:/[\]-]+$/;
 export function rootRoleRemedy(): string {
   // The user of this command may be an application, which cannot run `grant` either.
   const grant = quotedCommand("grant", hasDefinition() ? AS_OPERATOR : {});
-  return `the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD\nif the user operator has lost this role, ${grant} prints how to get it back`;
+  return `the cluster has authentication: use --user with a user who has the role root, and set ETCDCTL_PASSWORD\nif the operator has lost this role, ${grant} prints how to get it back`;
 }
 
 /** Converts the hexadecimal ID of a `ListedMember` to the decimal form that requests need. */
