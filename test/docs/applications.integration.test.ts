@@ -4,23 +4,16 @@ import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test
 import { parse, stringify } from "yaml";
 import { EXIT } from "../../lib/cli/exit-codes";
 import { CliProject, STACK } from "../support/cli";
+import { blocksOf } from "../support/doc-blocks";
 import { userCommands } from "../support/manual-users";
 import { slowLink } from "../support/network/slow-link";
 import { stopAfterFailure } from "../support/stop-after-failure";
 import { HANG_MS, WAIT } from "../support/timeouts";
 
-const page = readFileSync("docs/applications.md", "utf8");
-
-/** The blocks of a language below a heading of the page. */
-function blocksOf(heading: string, language: "sh" | "yaml"): string[] {
-  const section = page.split(/^#+ /m).find((one) => one.startsWith(`${heading}\n`)) ?? expect.fail(heading);
-  return [...section.matchAll(/^```(\w+)\n(.*?)^```$/gms)].flatMap(([, type, lines = ""]) =>
-    type === language ? lines.replaceAll(/^cdktf-etcd /gm, "$CLI ") : [],
-  );
-}
+const PAGE = "applications.md";
 
 const clientsOf = (heading: string): object =>
-  (parse(blocksOf(heading, "yaml").join("")) as { clients: object }).clients;
+  (parse(blocksOf(PAGE, heading, "yaml").join("")) as { clients: object }).clients;
 
 /** Runs shell blocks that must succeed, and returns their output. */
 async function follow(project: CliProject, ...blocks: string[]): Promise<string> {
@@ -44,7 +37,7 @@ async function expectWatchToResume(project: CliProject): Promise<void> {
   await project.write("etcd.json", JSON.stringify({ ...connection, endpoints: [link.endpoint] }));
   symlinkSync(resolve("node_modules"), join(project.folder, "node_modules"));
 
-  const program = `${/```ts\n(.*?)```/s.exec(page)![1]}
+  const program = `${/```ts\n(.*?)```/s.exec(readFileSync(`docs/${PAGE}`, "utf8"))![1]}
     const watcher = await etcd.watch().key("/my-app/event").create();
     watcher.on("put", ({ value }) => console.log(String(value)));
     console.log("watching");`;
@@ -102,7 +95,7 @@ describe("docs/applications.md", { timeout: HANG_MS }, () => {
 
   test("clients: an application can access only its own keys", async () => {
     await declare(project, { ...clientsOf("Give an application access"), ...clientsOf("The HTTP gateway") });
-    const output = await follow(project, ...blocksOf("Give an application access", "sh"));
+    const output = await follow(project, ...blocksOf(PAGE, "Give an application access", "sh"));
     expect(output).toContain("/my-app/hello\nworld\n");
     expect(output).toContain("not in the definition: early\n");
 
@@ -119,7 +112,7 @@ describe("docs/applications.md", { timeout: HANG_MS }, () => {
   });
 
   test("TypeScript client: keeps its watch if a connection goes silent, until its entry is deleted", async () => {
-    await follow(project, ...blocksOf("Client libraries", "sh"));
+    await follow(project, ...blocksOf(PAGE, "Client libraries", "sh"));
     await expectWatchToResume(project);
 
     await declare(project, {});
@@ -129,3 +122,21 @@ describe("docs/applications.md", { timeout: HANG_MS }, () => {
     expect((await project.run(read)).output).toContain("permission denied");
   });
 });
+
+test(
+  "docs/applications.md: without TLS, etcdctl gives an application only its keys",
+  { timeout: HANG_MS },
+  async () => {
+    vi.stubEnv("ETCDCTL_COMMAND_TIMEOUT", "30s");
+    const project = await CliProject.create({ members: 1, tls: false });
+    await project.succeeds("up");
+    // etcdctl asks for the passwords.
+    await follow(project, "yes secret | {", ...blocksOf(PAGE, "Without TLS", "sh"), "}");
+
+    const login = "export ETCDCTL_PASSWORD=secret";
+    await follow(project, login, "$CLI roll --all --user root", "$CLI etcdctl --user my-app put /my-app/a 1");
+    const denied = await project.shell(`${login}; $CLI etcdctl --user my-app put /other/a 1`);
+    expect(denied.output).toContain("permission denied");
+    expect((await project.run(["etcdctl", "get", "/my-app/a"])).code).not.toBe(EXIT.ok);
+  },
+);

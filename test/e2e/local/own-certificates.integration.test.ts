@@ -7,9 +7,11 @@ import type { Clients } from "../../../lib/cluster/definition-clients";
 import { TRIGGER_VARIABLE } from "../../../lib/terraform/deploy-variables";
 import { TestAuthority } from "../../support/certificates";
 import { CLI } from "../../support/cli";
+import { blocksOf } from "../../support/doc-blocks";
 import type { Driver } from "../../support/drivers/driver";
 import { localDriver } from "../../support/drivers/local";
 import { Application } from "../../support/load/application";
+import { succeeds } from "../../support/succeeds";
 import { Testbed, type Edit } from "../../support/testbed";
 import { post } from "../../verification/support/gateway";
 import {
@@ -22,6 +24,7 @@ import {
   ONE,
   run,
   SHOP,
+  THREE,
   unwrapped,
   usersOf,
   withoutYes,
@@ -67,19 +70,22 @@ async function ownProject(edit: Edit): Promise<Testbed> {
 }
 
 /** Creates an open cluster, and leaves it with neither `clients` nor `auth`. */
-async function existingCluster(): Promise<Testbed> {
-  const bed = await ownProject({ auth: "keep" });
+async function existingCluster(edit: Edit = {}): Promise<Testbed> {
+  const bed = await ownProject({ auth: "keep", ...edit });
   await bed.succeeds(bed.up);
   await bed.edit({ auth: undefined });
   return bed;
 }
 
-/** Reads a key through the HTTP gateway, with a certificate that has no common name. */
-function readAnonymously(bed: Testbed): Promise<string> {
+/** Calls the HTTP gateway with a certificate that has no common name. */
+function postAnonymously(bed: Testbed, path: string, body: object): Promise<string> {
   const [cert, key] = ["crt", "key"].map((kind) => readFileSync(fileOf(bed, `anonymous.${kind}`)));
   const tls = { ca: readFileSync(bed.driver.tls.caFile), cert, key };
-  return post(bed.driver.endpoints(ONE)[0]!, "/v3/kv/range", { key: btoa("a") }, tls);
+  return post(bed.driver.endpoints(ONE)[0]!, path, body, tls);
 }
+
+const readAnonymously = (bed: Testbed): Promise<string> =>
+  postAnonymously(bed, "/v3/kv/range", { key: btoa("a") });
 
 test("own certificates: a new cluster ends closed, and entries are added, narrowed and deleted", async () => {
   const bed = await ownProject({});
@@ -166,6 +172,42 @@ test("own certificates: an existing cluster stays open with a warning, and is cl
   await bed.converges();
   await application.next("wrote", "saw");
   expect(application.denials).toBe(0);
+  expect(await write(bed, "stranger")).toContain(DENIED);
+});
+
+test("own certificates: one up closes three members, while a declared application keeps its access", async () => {
+  const bed = await existingCluster({ members: THREE });
+  await bed.startWriting();
+  const [application, stranger] = [
+    new Application(bed.driver, "web"),
+    new Application(bed.driver, "stranger"),
+  ];
+  await Promise.all([application.next("wrote", "saw"), stranger.next("wrote", "saw")]);
+
+  await bed.edit({ clients: { [API_SERVER]: APPLICATION } });
+  await bed.converges();
+  await Promise.all([application.next("wrote", "saw"), stranger.next("write denied", "watch denied")]);
+  expect(application.denials).toBe(0);
+  await run(bed, "verify --checks clients,gateway-access --strict");
+});
+
+test("docs/patroni.md: with own certificates, Patroni logs in through the gateway", async () => {
+  const bed = await ownProject({ auth: "keep", settings: { enableGrpcGateway: true } });
+  await bed.succeeds(bed.up);
+  for (const kind of ["crt", "key"])
+    copyFileSync(fileOf(bed, `anonymous.${kind}`), join(bed.driver.folder, `patroni.${kind}`));
+
+  const commands = blocksOf("patroni.md", "Your own certificates", "sh")
+    .join("")
+    .replaceAll(" ops ", ` ${OPERATOR} `)
+    .replaceAll("$CLI", '"$@"');
+  // etcdctl asks for the password.
+  const script = `export ETCDCTL_COMMAND_TIMEOUT=30s; yes secret | {\n${commands}}`;
+  const words = ["/bin/sh", "-ec", script, "sh", process.execPath, ...CLI];
+  expect(await succeeds(bed.driver.start(words).result)).toContain("username: patroni");
+
+  const login = { name: "patroni", password: "secret" };
+  expect(await postAnonymously(bed, "/v3/auth/authenticate", login)).toContain("token");
   expect(await write(bed, "stranger")).toContain(DENIED);
 });
 
