@@ -7,31 +7,16 @@ import type { Clients } from "../../../lib/cluster/definition-clients";
 import { useOwnStack } from "../../support/aws/aws-project";
 import { DEPLOY } from "../../support/aws/shared-steps";
 import { Lab } from "../../support/lab/lab";
-import { labDefinition, REGION } from "../../support/lab/lab-definition";
 import { Terminal } from "../../support/lab/terminal";
 import { stopAfterFailure } from "../../support/stop-after-failure";
 import { STEP_MS } from "../../support/timeouts";
-import { planOf } from "./support/plan";
+import { BASE, BILLING, cli, clientUsers, pending, SEARCH, writeApp } from "./support/clients";
 import { etcdctl, IN_LAB, setKey } from "./support/shared-lab";
-
-const BASE = { name: "shop", target: "aws", members: 1 } as const;
-const SEARCH = { search: { readWrite: ["/search/"] } };
-const BILLING = { billing: { readWrite: ["/billing/"] } };
 
 let lab: Lab;
 let terminal: Terminal;
 
 const deploy = (): Promise<string> => terminal.succeeds(`${DEPLOY} --no-color`);
-
-async function users(): Promise<string[]> {
-  const lines = (await etcdctl(lab, "user list")).split("\n");
-  return lines.filter((name) => !["root", "operator", "etcd-0"].includes(name));
-}
-
-async function expectEmptyPlan(): Promise<void> {
-  const { actions, errors } = await planOf(lab.project.terraform, lab.project.stackFolder);
-  expect([...actions, ...errors]).toEqual([]);
-}
 
 describe("clients with auth: keep in cluster.yaml", IN_LAB, () => {
   const declare = (clients: Clients): Promise<void> => setKey(lab, ["clients"], clients);
@@ -46,9 +31,9 @@ describe("clients with auth: keep in cluster.yaml", IN_LAB, () => {
   test("cdktf deploy: creates the users, and warns that authentication is off", async () => {
     await terminal.succeeds("cdktf-etcd pki init");
     expect(await deploy()).toContain("authentication is not enabled");
-    expect(await users()).toEqual(["billing", "search"]);
+    expect(await clientUsers(lab)).toEqual(["billing", "search"]);
     expect(await etcdctl(lab, "auth status")).toContain("Authentication Status: false");
-    await expectEmptyPlan();
+    expect(await pending(lab)).toEqual([]);
   });
 
   test.each(["restore --with-users", "up"])(
@@ -57,40 +42,27 @@ describe("clients with auth: keep in cluster.yaml", IN_LAB, () => {
       await terminal.succeeds("cdktf-etcd backup take");
       await declare(SEARCH);
       await terminal.succeeds(`cdktf-etcd ${command} --yes`);
-      expect(await users()).toEqual(["search"]);
+      expect(await clientUsers(lab)).toEqual(["search"]);
 
       await declare({ ...SEARCH, ...BILLING });
       await deploy();
-      expect(await users()).toEqual(["billing", "search"]);
-      await expectEmptyPlan();
+      expect(await clientUsers(lab)).toEqual(["billing", "search"]);
+      expect(await pending(lab)).toEqual([]);
     },
   );
 });
 
 describe("clients with grantClient in an own stack", IN_LAB, () => {
-  const cli = (words: string): string =>
-    `node_modules/.bin/cdktf-etcd ${words} --stack cdktf.out/stacks/shop`;
-
   /** Synthesizes a stack with two IAM roles, one of which may download the files of the client `search`. */
   async function synth(clients: Clients, granted: "blue" | "green" = "blue"): Promise<void> {
-    const { etcd, aws } = labDefinition(lab.mirror);
-    const clientAccess = { cidrs: [lab.cluster.aws.network.cidr] };
-    const props = { name: "shop", members: 1, etcd, aws: { ...aws, clientAccess }, clients };
-    await lab.project.write(
-      "main.js",
-      `const { AwsProvider } = require("@cdktf/provider-aws/lib/provider");
-       const { IamRole } = require("@cdktf/provider-aws/lib/iam-role");
-       const { App, TerraformStack } = require("cdktf");
-       const { EtcdCluster } = require("cdktf-etcd");
-       const app = new App();
-       const stack = new TerraformStack(app, "shop");
-       new AwsProvider(stack, "aws", { region: "${REGION}" });
-       const etcd = new EtcdCluster(stack, "etcd", ${JSON.stringify(props)});
+    await writeApp(
+      lab,
+      clients,
+      `const { IamRole } = require("@cdktf/provider-aws/lib/iam-role");
        const Statement = [{ Effect: "Allow", Principal: { Service: "ec2.amazonaws.com" }, Action: "sts:AssumeRole" }];
        const assumeRolePolicy = JSON.stringify({ Version: "2012-10-17", Statement });
        const [blue, green] = ["blue", "green"].map((name) => new IamRole(stack, name, { name, assumeRolePolicy }));
-       etcd.grantClient("search", ${granted});
-       app.synth();`,
+       etcd.grantClient("search", ${granted});`,
     );
     await terminal.succeeds("node main.js");
   }
@@ -109,8 +81,8 @@ describe("clients with grantClient in an own stack", IN_LAB, () => {
   async function expectUndone(): Promise<void> {
     await synth({ ...SEARCH, ...BILLING });
     await deploy();
-    expect(await users()).toEqual(["billing", "search"]);
-    await expectEmptyPlan();
+    expect(await clientUsers(lab)).toEqual(["billing", "search"]);
+    expect(await pending(lab)).toEqual([]);
   }
 
   test("cdktf deploy: undoes an edit that roll has applied with a plan that omits the check", async () => {
@@ -118,7 +90,7 @@ describe("clients with grantClient in an own stack", IN_LAB, () => {
     await synth(SEARCH, "green");
     const output = await terminal.succeeds(cli("roll --yes"));
     expect(output).toMatch(/left for the next `npx cdktf deploy`[^]*updated 1 client/);
-    expect(await users()).toEqual(["search"]);
+    expect(await clientUsers(lab)).toEqual(["search"]);
     await expectUndone();
   });
 
@@ -126,7 +98,7 @@ describe("clients with grantClient in an own stack", IN_LAB, () => {
     await terminal.succeeds(cli("backup take"));
     await synth(SEARCH);
     await terminal.succeeds(cli("restore --with-users --yes"));
-    expect(await users()).toEqual(["search"]);
+    expect(await clientUsers(lab)).toEqual(["search"]);
     await expectUndone();
   });
 });
